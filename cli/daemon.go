@@ -2,17 +2,13 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-	"gopkg.in/yaml.v3"
 
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/daemon"
@@ -77,42 +73,6 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	fl.StringVar(&f.logFormat, "log-format", "text", "text or json")
 	return cmd
-}
-
-// load sets the flags that are in the configuration file and not on the command line.
-func (f *daemonFlags) load(fl *pflag.FlagSet) error {
-	if f.config == "" {
-		return nil
-	}
-	b, err := os.ReadFile(f.config)
-	if err != nil {
-		return fmt.Errorf("cannot read the configuration: %w", err)
-	}
-	var values map[string]any
-	if err := yaml.Unmarshal(b, &values); err != nil {
-		return fmt.Errorf("%s is not YAML: %w", f.config, err)
-	}
-	var errs []error
-	for _, name := range sortedKeys(values) {
-		flag := fl.Lookup(name)
-		if flag == nil || name == "config" || name == "host" {
-			errs = append(errs, fmt.Errorf("%s: there is no setting %q: `swarmnet daemon --help` lists them", f.config, name))
-			continue
-		}
-		if flag.Changed {
-			continue
-		}
-		list, ok := values[name].([]any)
-		if !ok {
-			list = []any{values[name]}
-		}
-		for _, v := range list {
-			if err := fl.Set(name, fmt.Sprint(v)); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", f.config, err))
-			}
-		}
-	}
-	return errors.Join(errs...)
 }
 
 func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -112,17 +113,17 @@ func (f *runFlags) check() error {
 }
 
 // spec returns the spec for the flags and the files that they name.
-func (f *runFlags) spec() (swarmnet.SandboxSpec, error) {
+func (f *runFlags) spec(warnings io.Writer) (swarmnet.SandboxSpec, error) {
 	in := f.Sandbox
 	for _, name := range f.envFiles {
-		lines, err := parse.LinesFile("env-file", name)
+		lines, err := parse.LinesFile("env-file", name, warnings)
 		if err != nil {
 			return swarmnet.SandboxSpec{}, err
 		}
 		in.EnvLines = append(in.EnvLines, lines...)
 	}
 	for _, name := range f.labelFiles {
-		lines, err := parse.LinesFile("label-file", name)
+		lines, err := parse.LinesFile("label-file", name, warnings)
 		if err != nil {
 			return swarmnet.SandboxSpec{}, err
 		}
@@ -137,7 +138,7 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	if err := f.check(); err != nil {
 		return err
 	}
-	spec, err := f.spec()
+	spec, err := f.spec(a.stderr)
 	if err != nil {
 		return usageError{err}
 	}

@@ -2,38 +2,46 @@ package parse
 
 import (
 	"fmt"
-	"os"
+	"io"
 	"strings"
 	"unicode"
-	"unicode/utf8"
+
+	"github.com/swarmnet/swarmnet/internal/textfile"
 )
 
 // LinesFile reads the lines of an --env-file or --label-file. Like docker, it skips empty lines and comments that
-// begin with #, and removes leading spaces.
-func LinesFile(flag, name string) ([]string, error) {
-	b, err := os.ReadFile(name)
+// begin with #, removes leading spaces, and keeps quotes. It writes one warning if values stand in quotes.
+func LinesFile(flag, name string, warnings io.Writer) ([]string, error) {
+	text, err := textfile.Read(name)
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", flag, err)
 	}
-	return Lines(flag, string(b))
+	lines, err := Lines(flag, text)
+	for _, line := range lines {
+		if key, value, _ := strings.Cut(line, "="); inQuotes(strings.TrimSpace(value)) {
+			fmt.Fprintf(warnings, "Warning: --%s %s: the quotes are part of the value of %q, as with Docker\n",
+				flag, name, key)
+			break
+		}
+	}
+	return lines, err
 }
 
-// Lines parses the text of such a file.
+func inQuotes(s string) bool {
+	return len(s) > 1 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0]
+}
+
+// Lines parses the text of such a file. An error does not show the value, because it may be a password.
 func Lines(flag, text string) ([]string, error) {
-	if !utf8.ValidString(text) {
-		return nil, fmt.Errorf("--%s: the file is no UTF-8 text", flag)
-	}
 	var out []string
-	number := 0
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
-		number++
-		line = strings.TrimLeftFunc(strings.TrimRight(line, "\r\n"), unicode.IsSpace)
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimLeftFunc(line, unicode.IsSpace)
 		key, _, _ := strings.Cut(line, "=")
 		switch {
 		case line == "" || line[0] == '#':
 			continue
 		case key == "" || strings.ContainsFunc(key, unicode.IsSpace):
-			return nil, fmt.Errorf("--%s: line %d, %q: the key may not be empty or hold a space", flag, number, line)
+			return nil, fmt.Errorf("--%s: line %d, %q: the key may not be empty or hold a space", flag, i+1, key)
 		}
 		out = append(out, line)
 	}

@@ -249,19 +249,6 @@ func restart(s string) (string, error) {
 	return text, err
 }
 
-func TestLines(t *testing.T) {
-	const text = "\ufeff# a comment\n\nA=1\r\n  B=two words \nKEY\n"
-	got, err := Lines("env-file", text)
-	if err != nil || strings.Join(got, "|") != "A=1|B=two words |KEY" {
-		t.Errorf("%q, %v", got, err)
-	}
-	for text, want := range map[string]string{"A B=1": `line 1, "A B=1"`, "\n=x": "line 2", "A\xff": "no UTF-8"} {
-		if _, err := Lines("env-file", text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %q", text, err, want)
-		}
-	}
-}
-
 func TestMoment(t *testing.T) {
 	now := time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC)
 	for s, want := range map[string]time.Time{

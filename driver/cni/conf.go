@@ -5,12 +5,15 @@
 package cni
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/containernetworking/cni/libcni"
@@ -18,6 +21,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/textfile"
 )
 
 const (
@@ -48,11 +52,13 @@ func Load(ctx context.Context, spec swarmnet.NetworkSpec) (string, error) {
 	if !filepath.IsAbs(path) {
 		return wrong("a path that begins with / is wanted, since the daemon reads it")
 	}
-	b, err := os.ReadFile(path)
-	if err != nil {
+	text, err := textfile.Read(path)
+	if _, unreadable := errors.AsType[syscall.Errno](err); unreadable {
 		return wrong("%w: name a file that the daemon can read", unwrapPath(err))
+	} else if err != nil {
+		return wrong("%w", unwrapPath(err))
 	}
-	list, err := parse(b, path)
+	list, err := parse([]byte(text), path)
 	if err != nil {
 		return wrong("%w", err)
 	}
@@ -80,6 +86,9 @@ func parse(b []byte, path string) (*libcni.NetworkConfigList, error) {
 		Type    string
 	}
 	if err := json.Unmarshal(b, &kind); err != nil {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			err = fmt.Errorf("line %d: %w", 1+bytes.Count(b[:syntax.Offset], []byte("\n")), err)
+		}
 		return nil, fmt.Errorf("it is not JSON: %w", err)
 	}
 	if kind.Plugins == nil && kind.Type != "" {
@@ -89,10 +98,34 @@ func parse(b []byte, path string) (*libcni.NetworkConfigList, error) {
 		}
 		return list(one)
 	}
-	if path == "" {
-		return libcni.NetworkConfFromBytes(b)
+	l, err := libcni.NetworkConfFromBytes(b)
+	if err != nil || path == "" || l.LoadOnlyInlinedPlugins {
+		return l, err
 	}
-	return libcni.NetworkConfFromFile(path) // including plugins that are in separate files
+	return l, addPluginFiles(l, filepath.Join(filepath.Dir(path), l.Name))
+}
+
+// addPluginFiles appends the plugins that have files of their own in dir. libcni would read only plain UTF-8.
+func addPluginFiles(l *libcni.NetworkConfigList, dir string) error {
+	files, err := libcni.ConfFiles(dir, []string{".conf"})
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		text, err := textfile.Read(file)
+		if err != nil {
+			return err
+		}
+		plugin, err := libcni.NetworkPluginConfFromBytes([]byte(text))
+		if err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		l.Plugins = append(l.Plugins, plugin)
+	}
+	if len(l.Plugins) == 0 {
+		return errors.New("it names no plugin")
+	}
+	return nil
 }
 
 func list(one *libcni.PluginConfig) (*libcni.NetworkConfigList, error) {

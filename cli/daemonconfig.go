@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/swarmnet/swarmnet/internal/textfile"
+)
+
+// load sets the flags that are in the configuration file and not on the command line.
+func (f *daemonFlags) load(fl *pflag.FlagSet) error {
+	if f.config == "" {
+		return nil
+	}
+	text, err := textfile.Read(f.config)
+	if err != nil {
+		return fmt.Errorf("cannot read the configuration: %w", err)
+	}
+	settings, err := parseSettings(text)
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.config, err)
+	}
+	var errs []error
+	for _, name := range sortedKeys(settings) {
+		if err := applySetting(fl, name, new(settings[name])); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", f.config, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// parseSettings returns the settings of a configuration file by name. Values keep their spelling, because YAML would
+// take the host name 007 for the number 7.
+func parseSettings(text string) (map[string]yaml.Node, error) {
+	var settings map[string]yaml.Node
+	for documents := yaml.NewDecoder(strings.NewReader(text)); ; {
+		var document yaml.Node
+		if err := documents.Decode(&document); errors.Is(err, io.EOF) {
+			return settings, nil
+		} else if err != nil {
+			return nil, yamlError(text, err)
+		}
+		switch top := document.Content[0]; {
+		case top.Tag == "!!null":
+		case top.Kind != yaml.MappingNode:
+			return nil, fmt.Errorf("line %d: write each setting as `name: value`, with the space", top.Line)
+		case settings != nil:
+			return nil, fmt.Errorf("line %d: a second YAML document begins: remove the ---", document.Line)
+		default:
+			if err := top.Decode(&settings); err != nil {
+				return nil, yamlError(text, err)
+			}
+		}
+	}
+}
+
+// yamlError returns an error of the parser as one line. It names tabs, because the parser often does not.
+func yamlError(text string, err error) error {
+	for i, line := range strings.Split(text, "\n") {
+		if strings.HasPrefix(strings.TrimLeft(line, " "), "\t") {
+			return fmt.Errorf("line %d is indented with a tab: YAML needs spaces", i+1)
+		}
+	}
+	cause := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:")
+	return fmt.Errorf("it is not YAML: %s", strings.Join(strings.Fields(cause), " "))
+}
+
+// applySetting sets a flag to a value or to each value of a list, unless the command line has set it.
+func applySetting(fl *pflag.FlagSet, name string, value *yaml.Node) error {
+	flag := fl.Lookup(name)
+	if flag == nil || name == "config" || name == "host" {
+		return fmt.Errorf("there is no setting %q: `swarmnet daemon --help` lists them", name)
+	}
+	if _, isList := flag.Value.(pflag.SliceValue); flag.Changed || isList && value.Tag == "!!null" {
+		return nil
+	}
+	var values []yaml.Node
+	if value.Tag == "!!null" || value.Decode(&values) != nil {
+		values = []yaml.Node{*value}
+	}
+	for _, v := range values {
+		var text *string
+		if err := v.Decode(&text); err != nil || text == nil {
+			return fmt.Errorf(`line %d: %s needs a plain value; "" is the empty one`, v.Line, name)
+		}
+		if err := fl.Set(name, *text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
