@@ -80,6 +80,7 @@ func (c Config) assignmentsFile() string { return filepath.Join(c.DataDir, "assi
 func (c Config) gossipKeyFile() string   { return filepath.Join(c.DataDir, "gossip.key") }
 func (c Config) tasksDir() string        { return filepath.Join(c.RunDir, "tasks") }
 func (c Config) netnsDir() string        { return filepath.Join(c.RunDir, "netns") }
+func (c Config) sysctlFile() string      { return filepath.Join(c.RunDir, "sysctls.json") }
 func (c Config) fabricFile() string      { return filepath.Join(c.netnsDir(), kernel.FabricName) }
 
 // Recorded reports whether the run directory has a record of the task's process. A reboot empties that directory.

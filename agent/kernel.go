@@ -30,7 +30,10 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 	}
 	watch := &kernelwatch.Kernel{Fabric: cfg.fabricFile(), Logger: cfg.Logger}
 	dirty, clocks := newDirtyFlags(watch), &nft.Clocks{}
-	fabric := okernel.New(okernel.Config{NetnsDir: cfg.netnsDir(), Dirty: dirty.fabric.Take, Clocks: clocks, Logger: cfg.Logger})
+	fabric := okernel.New(okernel.Config{
+		NetnsDir: cfg.netnsDir(), SysctlRecord: cfg.sysctlFile(), Dirty: dirty.fabric.Take, Clocks: clocks,
+		Logger: cfg.Logger,
+	})
 	boxes := sandbox.New(sandbox.Config{NetnsDir: cfg.netnsDir(), FabricNS: fabric.Path(), Logger: cfg.Logger})
 	watch.Sandboxes = boxes
 	keeper := firewall.New(firewall.Config{

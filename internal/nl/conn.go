@@ -23,6 +23,8 @@ type Conn struct {
 	seq  uint32     // of the next message on raw
 	plan *plan.Plan // receives the changes; may be nil
 	ipv6 bool       // IPv6 is known to be enabled
+
+	record string // see RecordSysctls
 }
 
 // Open connects to the namespace at path. An empty path means the caller's own.
@@ -118,6 +120,9 @@ func (c *Conn) setSysctl(path, key, value string) error {
 		return err
 	}
 	return c.adding(func() error {
+		if err := c.recordSysctl(key, value); err != nil {
+			return fmt.Errorf("cannot record the former value of %s: %w", path, err)
+		}
 		if err := os.WriteFile(path, []byte(value), 0); err != nil {
 			return fmt.Errorf("sysctl %s=%s: %w", strings.ReplaceAll(key, "/", "."), value, err)
 		}

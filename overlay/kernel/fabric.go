@@ -51,6 +51,8 @@ type Config struct {
 	// NetnsDir is the directory for our namespaces.
 	NetnsDir string
 	Uplink   Uplink // zero: DefaultUplink
+	// SysctlRecord is the file for the former values of the host's settings. If it is empty, they are not recorded.
+	SysctlRecord string
 	// Dirty reports whether the kernel's state may have changed since its last call. While it returns false,
 	// differences are applied without reading the networks first. nil means always true.
 	Dirty func() bool
@@ -323,6 +325,7 @@ func (f *Fabric) open(ctx context.Context) (*conns, error) {
 		host.Close()
 		return nil, err
 	}
+	host.RecordSysctls(f.cfg.SysctlRecord)
 	return &conns{host: host, fabric: fabric, uplink: f.cfg.Uplink, plan: plan.From(ctx)}, nil
 }
 
