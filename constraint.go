@@ -66,3 +66,27 @@ func (c Constraint) value(n Node) string {
 	}
 	return n.Spec.Labels[strings.TrimPrefix(c.Key, labelPrefix)]
 }
+
+// Zones returns the node's value for each key of Spread, in lower case. A missing label has the empty value.
+func (p Placement) Zones(n Node) []string {
+	var out []string
+	for _, key := range p.Spread {
+		out = append(out, strings.ToLower(Constraint{Key: key}.value(n)))
+	}
+	return out
+}
+
+// maxSpread bounds the length of Placement.Spread, because the scheduler's work grows with it.
+const maxSpread = 16
+
+func (p Placement) validateSpread() error {
+	if len(p.Spread) > maxSpread {
+		return fmt.Errorf("%d placement preferences are too many: at most %d are possible", len(p.Spread), maxSpread)
+	}
+	for _, key := range p.Spread {
+		if name, ok := strings.CutPrefix(key, labelPrefix); !ok || name == "" || strings.Contains(name, "=") {
+			return fmt.Errorf("tasks cannot be spread over %q: node.labels.NAME is wanted", key)
+		}
+	}
+	return nil
+}

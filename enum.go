@@ -40,6 +40,8 @@ var (
 	restartNames       = enum{"any", "on-failure", "none"}
 	networkModeNames   = enum{"networks", "none", "host", "container"}
 	sandboxStateNames  = enum{"created", "running", "restarting", "exited"}
+	mountTypeNames     = enum{"tmpfs", "bind"}
+	healthStateNames   = enum{"none", "starting", "healthy", "unhealthy"}
 )
 
 func (v Role) String() string             { return roleNames.name(int(v)) }
@@ -57,6 +59,8 @@ func (v DesiredState) String() string     { return desiredStateNames.name(int(v)
 func (v RestartCondition) String() string { return restartNames.name(int(v)) }
 func (v NetworkMode) String() string      { return networkModeNames.name(int(v)) }
 func (v SandboxState) String() string     { return sandboxStateNames.name(int(v)) }
+func (v MountType) String() string        { return mountTypeNames.name(int(v)) }
+func (v HealthState) String() string      { return healthStateNames.name(int(v)) }
 
 func ParseRole(s string) (Role, error) { return parseEnum[Role](roleNames, "role", s) }
 

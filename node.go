@@ -63,6 +63,10 @@ type NodeDescription struct {
 	Routes []netip.Prefix
 	// FeatureLevel is the highest feature level of the node's version.
 	FeatureLevel uint32
+	// Resources are the processors and the memory that tasks can reserve.
+	Resources Resources
+	// Controllers are the cgroup controllers with which the node can limit tasks. See Limits.Controllers.
+	Controllers []string
 }
 
 // VXLANOverhead returns the octets that VXLAN adds to a packet: 50 over IPv4 and 70 over IPv6. These are the outer IP,

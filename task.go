@@ -65,7 +65,19 @@ type HealthCheck struct {
 	Timeout     time.Duration
 	Retries     uint32
 	StartPeriod time.Duration
+	// ReportOnly means that an unhealthy process is not stopped, and that the checks go on. It is only for sandboxes.
+	ReportOnly bool
 }
+
+// HealthState is the result of the health checks of a running process.
+type HealthState uint8
+
+const (
+	HealthNone     HealthState = iota // it has no check, or does not run
+	HealthStarting                    // no check has succeeded yet
+	Healthy                           // a check has succeeded, and fewer than Retries have failed since
+	Unhealthy                         // Retries checks in a row have failed
+)
 
 // WithDefaults returns the health check with defaults in place of zero values that have no meaning.
 func (h HealthCheck) WithDefaults() HealthCheck {
@@ -92,6 +104,9 @@ type HostEntry struct {
 type Placement struct {
 	Constraints []string // "node.labels.zone==a", "node.role!=manager", …
 	MaxPerNode  uint32   // 0: no limit
+	// Spread are keys such as "node.labels.zone". Tasks are spread evenly over the values of the first, and within each
+	// value over those of the next.
+	Spread []string
 }
 
 // DefaultStopGracePeriod is the time between the stop signal and SIGKILL if a task's spec has none.
@@ -115,6 +130,12 @@ type TaskSpec struct {
 	User            string // NAME|UID[:GROUP|GID]; empty: the daemon's user
 	Stdin           bool   // standard input stays open for clients that attach
 	TTY             bool   // the process runs on a terminal
+	Resources       TaskResources
+	Ulimits         []Ulimit
+	Sysctls         map[string]string // see SysctlNamespace
+	Privileges      Privileges
+	Mounts          []Mount
+	OOMScoreAdj     int // from -1000 to 1000; if the node runs out of memory, a high score is killed first
 }
 
 // TaskStatus is the observed status of a task.
@@ -125,6 +146,7 @@ type TaskStatus struct {
 	Err      string
 	ExitCode int
 	PID      int
+	Health   HealthState
 }
 
 // Task is one replica of a service, or represents a sandbox that a user runs. See Standalone.

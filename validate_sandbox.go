@@ -60,6 +60,8 @@ func (s SandboxSpec) validateMode() error {
 		what = "a network"
 	case len(s.Ports) > 0:
 		what = "a published port"
+	case s.Task.hasNetSysctl():
+		what = "a net.* sysctl"
 	case s.Mode == ModeShared && s.Task.Hostname != "":
 		what = "a host name"
 	case s.Mode == ModeShared && (len(s.Task.DNS.Servers) > 0 || len(s.Task.DNS.Search) > 0 || len(s.Task.DNS.Options) > 0):

@@ -1,6 +1,7 @@
 package swarmnet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -23,6 +24,10 @@ func (s ServiceSpec) Validate() error {
 		return fmt.Errorf("service mode %s does not exist: replicated, global and external do", s.Mode)
 	case s.Mode == Global && s.Replicas != 0:
 		return errors.New("a global service runs one task on every node: it takes no number of replicas")
+	case s.Mode == Global && len(s.Task.Placement.Spread) > 0:
+		return errors.New("a global service runs one task on every node: it takes no placement preference")
+	case s.Task.Health != nil && s.Task.Health.ReportOnly:
+		return errors.New("a service replaces its unhealthy tasks: only a sandbox's health check can be report-only")
 	case s.Replicas > MaxReplicas:
 		return fmt.Errorf("%d replicas are too many: at most %d are possible", s.Replicas, MaxReplicas)
 	case s.EndpointMode > EndpointDNSRR:
@@ -175,6 +180,9 @@ func (t TaskSpec) Validate() error {
 		return fmt.Errorf("restart condition %s does not exist: any, on-failure and none do", t.Restart.Condition)
 	case t.Restart.Delay < 0 || t.Restart.Window < 0 || t.StopGracePeriod < 0:
 		return errors.New("the times of a task cannot be negative")
+	}
+	if err := cmp.Or(t.Placement.validateSpread(), t.validateConfinement()); err != nil {
+		return err
 	}
 	if t.Health != nil {
 		return t.Health.Validate()

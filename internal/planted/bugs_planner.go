@@ -125,7 +125,7 @@ func plannerBugs() []Bug {
 		Why:  "A failed update is not rolled back.",
 	}, {
 		Name: "scheduler-all-on-one-node", File: "manager/scheduler/plan.go",
-		Old:  "				g.count[best.ID]++\n				p.total[best.ID]++\n",
+		Old:  "				g.load.Add(best.ID, 1)\n				p.reserve(t, best.ID)\n				p.total[best.ID]++\n",
 		Test: scripts,
 		Why:  "All tasks of one plan go to one node.",
 	}, {

@@ -46,4 +46,4 @@ func pseudo(v string) bool {
 
 // FeatureLevel is the highest feature level of a cluster that this version knows. Each release that adds to the stored forms raises
 // it by one. Level 1 is what commit d4e4607 reads.
-const FeatureLevel = 2
+const FeatureLevel = 3

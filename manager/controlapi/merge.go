@@ -84,8 +84,10 @@ func (s *Server) keepNewer(next, current protoreflect.Message) {
 var identity = map[protoreflect.FullName][]protoreflect.Name{
 	"swarmnet.v1.AddrPool":          {"base"},
 	"swarmnet.v1.HostEntry":         {"name", "addr"},
+	"swarmnet.v1.Mount":             {"target"},
 	"swarmnet.v1.NetworkAttachment": {"network"},
 	"swarmnet.v1.PortSpec":          {"protocol", "target", "published"},
+	"swarmnet.v1.Ulimit":            {"name"},
 }
 
 func (s *Server) keepInList(next, current protoreflect.List) {

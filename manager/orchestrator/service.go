@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -154,15 +155,15 @@ func (s *service) scale(slots []*slot) []*slot {
 	return live
 }
 
-// surplus selects the slots to remove. Slots without a running task go first, then those on nodes with many tasks of
-// the service, then those with the highest numbers.
+// surplus selects the slots to remove. Slots without a running task go first, then those in zones and on nodes with
+// many tasks of the service, then those with the highest numbers.
 func (s *service) surplus(live []*slot, n int) map[*slot]bool {
 	gone := map[*slot]bool{}
 	if n <= 0 {
 		return gone
 	}
 	running := map[*slot]swarmnet.NodeID{}
-	load := map[swarmnet.NodeID]int{}
+	load := scheduler.NewLoad(s.Spec.Task.Placement, slices.Collect(s.d.View().Nodes()))
 	for _, sl := range live {
 		for _, t := range sl.current() {
 			if t.Status.State == swarmnet.TaskRunning {
@@ -170,27 +171,24 @@ func (s *service) surplus(live []*slot, n int) map[*slot]bool {
 			}
 		}
 		if node, ok := running[sl]; ok {
-			load[node]++
+			load.Add(node, 1)
 		}
 	}
 	for range min(n, len(live)) {
 		var pick *slot
-		weight := -1
 		for _, sl := range live {
 			if gone[sl] {
 				continue
 			}
-			w := 1 << 30
-			if node, ok := running[sl]; ok {
-				w = load[node]
-			}
-			if w >= weight { // with equal weights, the later slot with the higher number is selected
-				pick, weight = sl, w
+			node, runs := running[sl]
+			other, otherRuns := running[pick]
+			if pick == nil || !runs || otherRuns && load.Compare(node, other) >= 0 { // of equal slots, the later one
+				pick = sl
 			}
 		}
 		gone[pick] = true
 		if node, ok := running[pick]; ok {
-			load[node]--
+			load.Add(node, -1)
 		}
 	}
 	return gone

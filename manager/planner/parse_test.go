@@ -27,7 +27,9 @@ func (c *cluster) open(name string, routes ...string) state.Command {
 		index = c.seq
 	}
 	return state.OpenSession{Node: nodeID(name), Manager: nodeID(name), NewEpoch: true, Description: swarmnet.NodeDescription{
-		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}), Routes: report.List()}}
+		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}), Routes: report.List(),
+		FeatureLevel: 3, Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30}, Controllers: []string{"pids"},
+	}}
 }
 
 func nodeSpec(spec swarmnet.NodeSpec, args map[string][]string) swarmnet.NodeSpec {
@@ -132,6 +134,14 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			}
 		case "constraint":
 			spec.Task.Placement.Constraints = vals
+		case "spread":
+			spec.Task.Placement.Spread = vals
+		case "reserve-cpus":
+			spec.Task.Resources.Reservations.NanoCPUs = uint64(number) * 1e9
+		case "reserve-gib":
+			spec.Task.Resources.Reservations.MemoryBytes = uint64(number) << 30
+		case "limit-pids":
+			spec.Task.Resources.Limits.Pids = uint64(number)
 		case "max-per-node":
 			spec.Task.Placement.MaxPerNode = uint32(number)
 		case "restart":

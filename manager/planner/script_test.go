@@ -352,7 +352,15 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if via := args["via"]; via != nil { // the session belongs to another node, which is a manager
 			open.Manager = nodeID(via[0])
 		}
+		if has("old") {
+			open.Description.FeatureLevel = 2
+		}
+		if has("no-cgroups") {
+			open.Description.Controllers = nil
+		}
 		return []state.Command{open}, nil
+	case "raise":
+		return []state.Command{state.RaiseLevel{Level: 3}}, nil
 	}
 	if strings.HasPrefix(verb, "node ") {
 		n, r := c.s.FindNode(name)

@@ -19,12 +19,16 @@ func Run(d *state.Draft) {
 		return
 	}
 	p := &planner{d: d, groups: map[groupKey]*group{}, total: map[swarmnet.NodeID]int{}}
+	p.reserved = map[swarmnet.NodeID]swarmnet.Resources{}
 	for n := range d.View().Nodes() {
 		p.nodes = append(p.nodes, n)
 	}
 	for t := range d.View().Tasks() {
 		if t.Wanted() && t.Node != "" && !t.Standalone() {
 			p.total[t.Node]++
+		}
+		if st := t.Status.State; st >= swarmnet.TaskAssigned && !st.Terminal() { // a stopping task still uses its memory
+			p.reserve(t, t.Node)
 		}
 	}
 	for _, t := range todo {
@@ -33,10 +37,11 @@ func Run(d *state.Draft) {
 }
 
 type planner struct {
-	d      *state.Draft
-	nodes  []swarmnet.Node
-	total  map[swarmnet.NodeID]int // tasks on each node
-	groups map[groupKey]*group
+	d        *state.Draft
+	nodes    []swarmnet.Node
+	total    map[swarmnet.NodeID]int // tasks on each node
+	groups   map[groupKey]*group
+	reserved map[swarmnet.NodeID]swarmnet.Resources
 }
 
 // groupKey identifies tasks that fit the same nodes: those of one service with the same spec version.
@@ -47,7 +52,7 @@ type groupKey struct {
 
 type group struct {
 	match []swarmnet.Node // nodes that meet the constraints
-	count map[swarmnet.NodeID]int
+	load  Load
 	stuck string // the reason why the last task could not be placed; it still holds for the others
 }
 
@@ -56,7 +61,7 @@ func (p *planner) group(t swarmnet.Task) *group {
 	if g := p.groups[k]; g != nil {
 		return g
 	}
-	g := &group{count: map[swarmnet.NodeID]int{}}
+	g := &group{load: NewLoad(t.Spec.Placement, p.nodes)}
 	p.groups[k] = g
 	var constraints []swarmnet.Constraint
 	for _, c := range t.Spec.Placement.Constraints {
@@ -71,7 +76,7 @@ func (p *planner) group(t swarmnet.Task) *group {
 	}
 	for o := range p.d.View().TasksByService(t.Service) {
 		if o.Wanted() && o.Node != "" {
-			g.count[o.Node]++
+			g.load.Add(o.Node, 1)
 		}
 	}
 	return g
@@ -86,8 +91,8 @@ func matches(constraints []swarmnet.Constraint, n swarmnet.Node) bool {
 	return true
 }
 
-// place assigns a task to the node with the fewest tasks of the same service. Among several, it takes the one with the
-// fewest tasks in total.
+// place assigns a task to the zone and node with the fewest tasks of the same service. Among several, it takes the
+// node with the fewest tasks in total.
 func (p *planner) place(t swarmnet.Task) {
 	g := p.group(t)
 	if t.Node != "" {
@@ -99,14 +104,15 @@ func (p *planner) place(t swarmnet.Task) {
 		var best *swarmnet.Node
 		for i := range g.match {
 			n := &g.match[i]
-			if best != nil && !p.before(g, n, best) || p.d.View().Unfit(t, *n) != "" {
+			if best != nil && !p.before(g, n, best) || p.unfit(t, *n) != "" {
 				continue
 			}
 			best = n
 		}
 		if best != nil {
 			if r := p.d.Do(state.AssignTask{Task: t.ID, Node: best.ID}); r.Err == nil {
-				g.count[best.ID]++
+				g.load.Add(best.ID, 1)
+				p.reserve(t, best.ID)
 				p.total[best.ID]++
 				return
 			}
@@ -118,8 +124,8 @@ func (p *planner) place(t swarmnet.Task) {
 }
 
 func (p *planner) before(g *group, a, b *swarmnet.Node) bool {
-	if x, y := g.count[a.ID], g.count[b.ID]; x != y {
-		return x < y
+	if c := g.load.Compare(a.ID, b.ID); c != 0 {
+		return c < 0
 	}
 	if x, y := p.total[a.ID], p.total[b.ID]; x != y {
 		return x < y
@@ -132,8 +138,10 @@ func (p *planner) placeOn(t swarmnet.Task, id swarmnet.NodeID) {
 	n, ok := p.d.View().Node(id)
 	why := "its node is gone"
 	if ok {
-		if why = p.d.View().Unfit(t, n); why == "" {
-			p.d.Do(state.AssignTask{Task: t.ID, Node: id})
+		if why = p.unfit(t, n); why == "" {
+			if r := p.d.Do(state.AssignTask{Task: t.ID, Node: id}); r.Err == nil {
+				p.reserve(t, id)
+			}
 			return
 		}
 		why = "node " + n.Name() + ": " + why

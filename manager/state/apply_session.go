@@ -20,8 +20,27 @@ func (c OpenSession) apply(x *tx) *Rejection {
 		n.Degraded, n.Failures = nil, nil // the agent reports these again after a start
 	}
 	x.putNode(n)
+	x.rejectTooNew(n)
 	x.result.Epoch = n.Epoch
 	return nil
+}
+
+// rejectTooNew ends the tasks that a downgraded node would start without some of their settings. Running tasks keep
+// theirs.
+func (x *tx) rejectTooNew(n swarmnet.Node) {
+	if x.s.Level() < 3 || n.Description.FeatureLevel >= x.s.Level() {
+		return
+	}
+	for _, t := range slices.Collect(x.s.TasksByNode(n.ID)) {
+		waits := t.Status.State >= swarmnet.TaskAssigned && t.Status.State < swarmnet.TaskRunning
+		if waits && !t.Standalone() && n.Description.FeatureLevel < t.AgentLevel() {
+			t.Status = swarmnet.TaskStatus{
+				State: swarmnet.TaskRejected, At: x.m.At, Message: "cannot be started",
+				Err: "node " + n.Name() + ": " + tooOld,
+			}
+			x.endTask(t)
+		}
+	}
 }
 
 func (c Acknowledge) apply(x *tx) *Rejection {

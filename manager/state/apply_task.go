@@ -155,6 +155,8 @@ func (c AssignTask) apply(x *tx) *Rejection {
 	return nil
 }
 
+const tooOld = "its swarmnet is too old for the settings of the task"
+
 // Unfit returns the reason why a node cannot take a task now, or "" if it can. It does not check placement constraints.
 func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 	switch {
@@ -162,6 +164,13 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 		return "it is " + n.Status.State.String()
 	case n.Spec.Availability != swarmnet.AvailabilityActive:
 		return "its availability is " + n.Spec.Availability.String()
+	case n.Description.FeatureLevel < t.AgentLevel():
+		return tooOld
+	}
+	for _, c := range t.Spec.Resources.Limits.Controllers() {
+		if !slices.Contains(n.Description.Controllers, c) {
+			return "it cannot limit " + c + ", see `swarmnet doctor` there"
+		}
 	}
 	if limit := t.Spec.Placement.MaxPerNode; limit > 0 {
 		var here uint32

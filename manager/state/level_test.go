@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net/netip"
 	"os"
@@ -221,7 +222,8 @@ func TestLevelRises(t *testing.T) {
 	if _, err := unknown.Snapshot().WriteTo(&image); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Restore(&image); !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), "has feature level 3, and this version knows 2") {
+	want := fmt.Sprintf("has feature level %d, and this version knows %d", version.FeatureLevel+1, version.FeatureLevel)
+	if _, err := Restore(&image); !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), want) {
 		t.Errorf("an image of an unknown level: %v", err)
 	}
 	entry, err := EncodeBatch(Batch{Commands: []Command{RaiseLevel{version.FeatureLevel + 1}}})

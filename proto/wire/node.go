@@ -51,7 +51,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Vtep: addrTo(n.VTEP), ApiAddr: n.APIAddr, UnderlayMtu: uint32(max(n.UnderlayMTU, 0)),
 		Features: words(n.Features), GossipPubKey: octets(n.GossipPubKey),
 		Balancer: text(n.Balancer), BalancerWhy: text(n.BalancerWhy), Routes: each(n.Routes, prefixTo),
-		FeatureLevel: n.FeatureLevel,
+		FeatureLevel: n.FeatureLevel, Resources: resourcesTo(n.Resources), Controllers: words(n.Controllers),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -72,6 +72,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		Balancer: m.GetBalancer(), BalancerWhy: m.GetBalancerWhy(),
 		Routes:       each(m.GetRoutes(), func(p *pb.Prefix) netip.Prefix { return d.prefix("description.routes", p) }),
 		FeatureLevel: m.GetFeatureLevel(),
+		Resources:    resourcesFrom(m.GetResources()), Controllers: words(m.GetControllers()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

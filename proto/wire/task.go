@@ -29,14 +29,19 @@ func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
 			Condition: enumTo[pb.RestartCondition](s.Restart.Condition), Delay: durationTo(s.Restart.Delay),
 			MaxAttempts: s.Restart.MaxAttempts, Window: durationTo(s.Restart.Window),
 		},
-		Placement:  &pb.Placement{Constraints: words(s.Placement.Constraints), MaxPerNode: s.Placement.MaxPerNode},
+		Placement: &pb.Placement{
+			Constraints: words(s.Placement.Constraints), MaxPerNode: s.Placement.MaxPerNode,
+			Spread: words(s.Placement.Spread),
+		},
 		StopSignal: s.StopSignal, StopGracePeriod: durationTo(s.StopGracePeriod), ForceUpdate: s.ForceUpdate,
 		User: text(s.User), Stdin: s.Stdin, Tty: s.TTY,
 	}
+	confinementTo(m, s)
 	if h := s.Health; h != nil {
 		m.Health = &pb.HealthCheck{
 			Command: words(h.Command), TcpPort: uint32(h.TCPPort), Interval: durationTo(h.Interval),
 			Timeout: durationTo(h.Timeout), Retries: h.Retries, StartPeriod: durationTo(h.StartPeriod),
+			ReportOnly: h.ReportOnly,
 		}
 	}
 	return m
@@ -67,15 +72,18 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 		},
 		Placement: swarmnet.Placement{
 			Constraints: words(m.GetPlacement().GetConstraints()), MaxPerNode: m.GetPlacement().GetMaxPerNode(),
+			Spread: words(m.GetPlacement().GetSpread()),
 		},
 		StopSignal: m.GetStopSignal(), StopGracePeriod: d.duration("stop_grace_period", m.GetStopGracePeriod()), ForceUpdate: m.GetForceUpdate(),
 		User: m.GetUser(), Stdin: m.GetStdin(), TTY: m.GetTty(),
 	}
+	d.confinement(&s, m)
 	if h := m.GetHealth(); h != nil {
 		s.Health = &swarmnet.HealthCheck{
 			Command: words(h.GetCommand()), TCPPort: d.port("health.tcp_port", h.GetTcpPort()),
 			Interval: d.duration("health.interval", h.GetInterval()), Timeout: d.duration("health.timeout", h.GetTimeout()),
 			Retries: h.GetRetries(), StartPeriod: d.duration("health.start_period", h.GetStartPeriod()),
+			ReportOnly: h.GetReportOnly(),
 		}
 	}
 	return s
@@ -85,6 +93,7 @@ func TaskStatusToProto(s swarmnet.TaskStatus) *pb.TaskStatus {
 	return &pb.TaskStatus{
 		State: TaskStateToProto(s.State), At: timeTo(s.At), Message: text(s.Message), Err: text(s.Err),
 		ExitCode: int32(min(max(s.ExitCode, math.MinInt32), math.MaxInt32)), Pid: int32(min(max(s.PID, 0), math.MaxInt32)),
+		Health: healthTo(s.Health),
 	}
 }
 
@@ -95,7 +104,7 @@ func TaskStatusFromProto(m *pb.TaskStatus) (swarmnet.TaskStatus, error) {
 func (d *decoder) taskStatus(m *pb.TaskStatus) swarmnet.TaskStatus {
 	return swarmnet.TaskStatus{
 		State: d.taskState(m.GetState()), At: d.time("status.at", m.GetAt()), Message: m.GetMessage(), Err: m.GetErr(),
-		ExitCode: int(m.GetExitCode()), PID: int(m.GetPid()),
+		ExitCode: int(m.GetExitCode()), PID: int(m.GetPid()), Health: d.health(m.GetHealth()),
 	}
 }
 

@@ -32,6 +32,8 @@ var highest = map[reflect.Type]uint8{
 	reflect.TypeFor[swarmnet.RestartCondition](): uint8(swarmnet.RestartNone),
 	reflect.TypeFor[swarmnet.NetworkMode]():      uint8(swarmnet.ModeShared),
 	reflect.TypeFor[swarmnet.SandboxState]():     uint8(swarmnet.SandboxExited),
+	reflect.TypeFor[swarmnet.MountType]():        uint8(swarmnet.MountBind),
+	reflect.TypeFor[swarmnet.HealthState]():      uint8(swarmnet.Unhealthy),
 }
 
 // fill sets v and everything in it to random values. So the test detects a field that a converter omits.
@@ -104,7 +106,7 @@ func fill(t *rapid.T, v reflect.Value) {
 		v.SetUint(draw(uint64(most)))
 	case reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		v.SetUint(draw(1<<v.Type().Bits() - 1))
-	case reflect.Int:
+	case reflect.Int, reflect.Int64:
 		v.SetInt(int64(draw(128)))
 	case reflect.Float64:
 		v.SetFloat(rapid.Float64().Draw(t, "float"))

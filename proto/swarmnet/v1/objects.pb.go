@@ -793,6 +793,116 @@ func (RestartCondition) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
+// HealthState is the result of the health checks of a running process.
+type HealthState int32
+
+const (
+	// It has no health check, or does not run.
+	HealthState_HEALTH_STATE_UNSPECIFIED HealthState = 0
+	// No check has succeeded yet.
+	HealthState_HEALTH_STATE_STARTING HealthState = 1
+	// A check has succeeded, and fewer than HealthCheck.retries have failed since.
+	HealthState_HEALTH_STATE_HEALTHY HealthState = 2
+	// HealthCheck.retries checks in a row have failed.
+	HealthState_HEALTH_STATE_UNHEALTHY HealthState = 3
+)
+
+// Enum value maps for HealthState.
+var (
+	HealthState_name = map[int32]string{
+		0: "HEALTH_STATE_UNSPECIFIED",
+		1: "HEALTH_STATE_STARTING",
+		2: "HEALTH_STATE_HEALTHY",
+		3: "HEALTH_STATE_UNHEALTHY",
+	}
+	HealthState_value = map[string]int32{
+		"HEALTH_STATE_UNSPECIFIED": 0,
+		"HEALTH_STATE_STARTING":    1,
+		"HEALTH_STATE_HEALTHY":     2,
+		"HEALTH_STATE_UNHEALTHY":   3,
+	}
+)
+
+func (x HealthState) Enum() *HealthState {
+	p := new(HealthState)
+	*p = x
+	return p
+}
+
+func (x HealthState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HealthState) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[13].Descriptor()
+}
+
+func (HealthState) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[13]
+}
+
+func (x HealthState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HealthState.Descriptor instead.
+func (HealthState) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
+}
+
+// MountType is the kind of a mount.
+type MountType int32
+
+const (
+	// Same as MOUNT_TYPE_TMPFS.
+	MountType_MOUNT_TYPE_UNSPECIFIED MountType = 0
+	// An empty file system in memory, which ends with the task.
+	MountType_MOUNT_TYPE_TMPFS MountType = 1
+	// A file or directory of the node.
+	MountType_MOUNT_TYPE_BIND MountType = 2
+)
+
+// Enum value maps for MountType.
+var (
+	MountType_name = map[int32]string{
+		0: "MOUNT_TYPE_UNSPECIFIED",
+		1: "MOUNT_TYPE_TMPFS",
+		2: "MOUNT_TYPE_BIND",
+	}
+	MountType_value = map[string]int32{
+		"MOUNT_TYPE_UNSPECIFIED": 0,
+		"MOUNT_TYPE_TMPFS":       1,
+		"MOUNT_TYPE_BIND":        2,
+	}
+)
+
+func (x MountType) Enum() *MountType {
+	p := new(MountType)
+	*p = x
+	return p
+}
+
+func (x MountType) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MountType) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
+}
+
+func (MountType) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[14]
+}
+
+func (x MountType) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MountType.Descriptor instead.
+func (MountType) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+}
+
 // NetworkMode determines the network stack of a sandbox. The default is networks.
 type NetworkMode int32
 
@@ -837,11 +947,11 @@ func (x NetworkMode) String() string {
 }
 
 func (NetworkMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[13].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[15].Descriptor()
 }
 
 func (NetworkMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[13]
+	return &file_swarmnet_v1_objects_proto_enumTypes[15]
 }
 
 func (x NetworkMode) Number() protoreflect.EnumNumber {
@@ -850,7 +960,7 @@ func (x NetworkMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NetworkMode.Descriptor instead.
 func (NetworkMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 // SandboxState is the state of a sandbox.
@@ -897,11 +1007,11 @@ func (x SandboxState) String() string {
 }
 
 func (SandboxState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
 }
 
 func (SandboxState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[14]
+	return &file_swarmnet_v1_objects_proto_enumTypes[16]
 }
 
 func (x SandboxState) Number() protoreflect.EnumNumber {
@@ -910,7 +1020,7 @@ func (x SandboxState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SandboxState.Descriptor instead.
 func (SandboxState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 // Prefix is an IP subnet, or an address with the prefix length of its subnet.
@@ -1146,7 +1256,11 @@ type NodeDescription struct {
 	// Destinations of the host's routes, without the default routes. New networks get subnets that do not overlap them.
 	Routes []*Prefix `protobuf:"bytes,14,rep,name=routes,proto3" json:"routes,omitempty"`
 	// Highest feature level that the node's version supports. See Cluster.feature_level.
-	FeatureLevel  uint32 `protobuf:"varint,15,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	FeatureLevel uint32 `protobuf:"varint,15,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	// Processors and memory that tasks can reserve.
+	Resources *Resources `protobuf:"bytes,16,opt,name=resources,proto3" json:"resources,omitempty"`
+	// Cgroup controllers with which the node can limit tasks: "cpu", "memory", "pids".
+	Controllers   []string `protobuf:"bytes,17,rep,name=controllers,proto3" json:"controllers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1284,6 +1398,20 @@ func (x *NodeDescription) GetFeatureLevel() uint32 {
 		return x.FeatureLevel
 	}
 	return 0
+}
+
+func (x *NodeDescription) GetResources() *Resources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetControllers() []string {
+	if x != nil {
+		return x.Controllers
+	}
+	return nil
 }
 
 // NodeStatus is the liveness of a node.
@@ -3215,7 +3343,9 @@ type HealthCheck struct {
 	// Number of failed checks in a row after which the task is unhealthy. Default 3.
 	Retries uint32 `protobuf:"varint,5,opt,name=retries,proto3" json:"retries,omitempty"`
 	// Time after the start in which failures do not count, until the first success. At least one interval.
-	StartPeriod   *durationpb.Duration `protobuf:"bytes,6,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
+	StartPeriod *durationpb.Duration `protobuf:"bytes,6,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
+	// Do not stop an unhealthy process, and go on checking it. Only for sandboxes.
+	ReportOnly    bool `protobuf:"varint,7,opt,name=report_only,json=reportOnly,proto3" json:"report_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3290,6 +3420,13 @@ func (x *HealthCheck) GetStartPeriod() *durationpb.Duration {
 		return x.StartPeriod
 	}
 	return nil
+}
+
+func (x *HealthCheck) GetReportOnly() bool {
+	if x != nil {
+		return x.ReportOnly
+	}
+	return false
 }
 
 // DNSConfig has the resolver settings of a task or sandbox. Empty fields mean the host's settings.
@@ -3418,7 +3555,10 @@ type Placement struct {
 	// node.role, node.platform.os, node.platform.arch and node.labels.NAME. The case of the value does not matter.
 	Constraints []string `protobuf:"bytes,1,rep,name=constraints,proto3" json:"constraints,omitempty"`
 	// Maximum number of the service's tasks on a node. 0: no limit.
-	MaxPerNode    uint32 `protobuf:"varint,2,opt,name=max_per_node,json=maxPerNode,proto3" json:"max_per_node,omitempty"`
+	MaxPerNode uint32 `protobuf:"varint,2,opt,name=max_per_node,json=maxPerNode,proto3" json:"max_per_node,omitempty"`
+	// Keys of the form node.labels.NAME. Tasks are spread evenly over the values of the first, and within each value over
+	// those of the next. Only for replicated services.
+	Spread        []string `protobuf:"bytes,3,rep,name=spread,proto3" json:"spread,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3467,6 +3607,13 @@ func (x *Placement) GetMaxPerNode() uint32 {
 	return 0
 }
 
+func (x *Placement) GetSpread() []string {
+	if x != nil {
+		return x.Spread
+	}
+	return nil
+}
+
 // TaskSpec describes the process of a task or sandbox.
 type TaskSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3502,7 +3649,19 @@ type TaskSpec struct {
 	// Keep the standard input open, for clients that attach.
 	Stdin bool `protobuf:"varint,15,opt,name=stdin,proto3" json:"stdin,omitempty"`
 	// Run the process on a terminal.
-	Tty           bool `protobuf:"varint,16,opt,name=tty,proto3" json:"tty,omitempty"`
+	Tty bool `protobuf:"varint,16,opt,name=tty,proto3" json:"tty,omitempty"`
+	// Limits and reservations.
+	Resources *TaskResources `protobuf:"bytes,17,opt,name=resources,proto3" json:"resources,omitempty"`
+	// Limits of each process. They take precedence over the node's defaults.
+	Ulimits []*Ulimit `protobuf:"bytes,18,rep,name=ulimits,proto3" json:"ulimits,omitempty"`
+	// Kernel settings of the task's namespaces, such as "net.core.somaxconn". Settings of the whole host are refused.
+	Sysctls map[string]string `protobuf:"bytes,19,rep,name=sysctls,proto3" json:"sysctls,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Changes to the node's default privileges.
+	Privileges *Privileges `protobuf:"bytes,20,opt,name=privileges,proto3" json:"privileges,omitempty"`
+	// File systems that only this task sees.
+	Mounts []*Mount `protobuf:"bytes,21,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	// From -1000 to 1000. If the node runs out of memory, a process with a high score is killed first.
+	OomScoreAdj   int32 `protobuf:"varint,22,opt,name=oom_score_adj,json=oomScoreAdj,proto3" json:"oom_score_adj,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3649,6 +3808,514 @@ func (x *TaskSpec) GetTty() bool {
 	return false
 }
 
+func (x *TaskSpec) GetResources() *TaskResources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetUlimits() []*Ulimit {
+	if x != nil {
+		return x.Ulimits
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetSysctls() map[string]string {
+	if x != nil {
+		return x.Sysctls
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetPrivileges() *Privileges {
+	if x != nil {
+		return x.Privileges
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetMounts() []*Mount {
+	if x != nil {
+		return x.Mounts
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetOomScoreAdj() int32 {
+	if x != nil {
+		return x.OomScoreAdj
+	}
+	return 0
+}
+
+// Resources is an amount of processor time and memory.
+type Resources struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Billionths of one processor.
+	NanoCpus uint64 `protobuf:"varint,1,opt,name=nano_cpus,json=nanoCpus,proto3" json:"nano_cpus,omitempty"`
+	// Memory in bytes.
+	MemoryBytes   uint64 `protobuf:"varint,2,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Resources) Reset() {
+	*x = Resources{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Resources) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Resources) ProtoMessage() {}
+
+func (x *Resources) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Resources.ProtoReflect.Descriptor instead.
+func (*Resources) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Resources) GetNanoCpus() uint64 {
+	if x != nil {
+		return x.NanoCpus
+	}
+	return 0
+}
+
+func (x *Resources) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+// Limits bound all processes of a task together.
+type Limits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Billionths of one processor, at least 10000000. 0: no limit.
+	NanoCpus uint64 `protobuf:"varint,1,opt,name=nano_cpus,json=nanoCpus,proto3" json:"nano_cpus,omitempty"`
+	// Memory and swap in bytes, at least 6 MiB. 0: no limit.
+	MemoryBytes uint64 `protobuf:"varint,2,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	// Number of processes and threads. 0: no limit.
+	Pids          uint64 `protobuf:"varint,3,opt,name=pids,proto3" json:"pids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Limits) Reset() {
+	*x = Limits{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Limits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Limits) ProtoMessage() {}
+
+func (x *Limits) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Limits.ProtoReflect.Descriptor instead.
+func (*Limits) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Limits) GetNanoCpus() uint64 {
+	if x != nil {
+		return x.NanoCpus
+	}
+	return 0
+}
+
+func (x *Limits) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *Limits) GetPids() uint64 {
+	if x != nil {
+		return x.Pids
+	}
+	return 0
+}
+
+// TaskResources has the limits and reservations of a task.
+type TaskResources struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Limits that the node enforces.
+	Limits *Limits `protobuf:"bytes,1,opt,name=limits,proto3" json:"limits,omitempty"`
+	// Share of NodeDescription.resources that the scheduler sets aside for the task. Only for services.
+	Reservations  *Resources `protobuf:"bytes,2,opt,name=reservations,proto3" json:"reservations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskResources) Reset() {
+	*x = TaskResources{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskResources) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskResources) ProtoMessage() {}
+
+func (x *TaskResources) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
+func (*TaskResources) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *TaskResources) GetLimits() *Limits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *TaskResources) GetReservations() *Resources {
+	if x != nil {
+		return x.Reservations
+	}
+	return nil
+}
+
+// Ulimit is a limit of each process, as in setrlimit(2).
+type Ulimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name without RLIMIT_, in lower case, such as "nofile".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Limit at the start. -1: none.
+	Soft int64 `protobuf:"varint,2,opt,name=soft,proto3" json:"soft,omitempty"`
+	// Value up to which the process may raise the limit. -1: any.
+	Hard          int64 `protobuf:"varint,3,opt,name=hard,proto3" json:"hard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ulimit) Reset() {
+	*x = Ulimit{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ulimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ulimit) ProtoMessage() {}
+
+func (x *Ulimit) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
+func (*Ulimit) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Ulimit) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Ulimit) GetSoft() int64 {
+	if x != nil {
+		return x.Soft
+	}
+	return 0
+}
+
+func (x *Ulimit) GetHard() int64 {
+	if x != nil {
+		return x.Hard
+	}
+	return 0
+}
+
+// Privileges are changes to the privileges that a node gives its tasks by default.
+type Privileges struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Capabilities to add, such as "CAP_NET_RAW", or "ALL". A name takes precedence over "ALL" in the other list.
+	CapAdd []string `protobuf:"bytes,1,rep,name=cap_add,json=capAdd,proto3" json:"cap_add,omitempty"`
+	// Capabilities to drop, or "ALL".
+	CapDrop []string `protobuf:"bytes,2,rep,name=cap_drop,json=capDrop,proto3" json:"cap_drop,omitempty"`
+	// Make set-user-id bits and file capabilities void. Absent: the node's default.
+	NoNewPrivileges *bool `protobuf:"varint,3,opt,name=no_new_privileges,json=noNewPrivileges,proto3,oneof" json:"no_new_privileges,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Privileges) Reset() {
+	*x = Privileges{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Privileges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Privileges) ProtoMessage() {}
+
+func (x *Privileges) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
+func (*Privileges) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *Privileges) GetCapAdd() []string {
+	if x != nil {
+		return x.CapAdd
+	}
+	return nil
+}
+
+func (x *Privileges) GetCapDrop() []string {
+	if x != nil {
+		return x.CapDrop
+	}
+	return nil
+}
+
+func (x *Privileges) GetNoNewPrivileges() bool {
+	if x != nil && x.NoNewPrivileges != nil {
+		return *x.NoNewPrivileges
+	}
+	return false
+}
+
+// Mount is a file system that only one task sees.
+type Mount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Kind.
+	Type MountType `protobuf:"varint,1,opt,name=type,proto3,enum=swarmnet.v1.MountType" json:"type,omitempty"`
+	// Absolute path on the node, for MOUNT_TYPE_BIND.
+	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	// Absolute path in the task. It must exist on the node, or lie in a tmpfs of the task.
+	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	// Refuse writes.
+	ReadOnly bool `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// Settings for MOUNT_TYPE_TMPFS.
+	Tmpfs         *TmpfsOptions `protobuf:"bytes,5,opt,name=tmpfs,proto3" json:"tmpfs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mount) Reset() {
+	*x = Mount{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mount) ProtoMessage() {}
+
+func (x *Mount) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mount.ProtoReflect.Descriptor instead.
+func (*Mount) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Mount) GetType() MountType {
+	if x != nil {
+		return x.Type
+	}
+	return MountType_MOUNT_TYPE_UNSPECIFIED
+}
+
+func (x *Mount) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Mount) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Mount) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *Mount) GetTmpfs() *TmpfsOptions {
+	if x != nil {
+		return x.Tmpfs
+	}
+	return nil
+}
+
+// TmpfsOptions are the settings of a tmpfs.
+type TmpfsOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Size in bytes. 0: half of the node's memory.
+	SizeBytes uint64 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// Permissions as in chmod(2). 0: octal 1777.
+	Mode uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	// User id of the owner.
+	Uid uint32 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	// Group id of the owner.
+	Gid uint32 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
+	// Allow programs in it to run.
+	Exec          bool `protobuf:"varint,5,opt,name=exec,proto3" json:"exec,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TmpfsOptions) Reset() {
+	*x = TmpfsOptions{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TmpfsOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TmpfsOptions) ProtoMessage() {}
+
+func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
+func (*TmpfsOptions) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *TmpfsOptions) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *TmpfsOptions) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *TmpfsOptions) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *TmpfsOptions) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *TmpfsOptions) GetExec() bool {
+	if x != nil {
+		return x.Exec
+	}
+	return false
+}
+
 // TaskStatus is the observed status of a task.
 type TaskStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3663,14 +4330,16 @@ type TaskStatus struct {
 	// Exit status of the process. If a signal ended it, 128 plus the signal's number.
 	ExitCode int32 `protobuf:"varint,5,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
 	// Process id on the node. 0: there is no process.
-	Pid           int32 `protobuf:"varint,6,opt,name=pid,proto3" json:"pid,omitempty"`
+	Pid int32 `protobuf:"varint,6,opt,name=pid,proto3" json:"pid,omitempty"`
+	// Result of the health checks.
+	Health        HealthState `protobuf:"varint,7,opt,name=health,proto3,enum=swarmnet.v1.HealthState" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3682,7 +4351,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3695,7 +4364,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -3738,6 +4407,13 @@ func (x *TaskStatus) GetPid() int32 {
 		return x.Pid
 	}
 	return 0
+}
+
+func (x *TaskStatus) GetHealth() HealthState {
+	if x != nil {
+		return x.Health
+	}
+	return HealthState_HEALTH_STATE_UNSPECIFIED
 }
 
 // Task is one process of a service. A sandbox on a network of the cluster also has a task, without a service.
@@ -3786,7 +4462,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +4474,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +4487,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Task) GetId() string {
@@ -3953,7 +4629,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +4641,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +4654,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -4020,7 +4696,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4032,7 +4708,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4045,7 +4721,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -4112,7 +4788,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4124,7 +4800,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4137,7 +4813,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -4174,7 +4850,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4862,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4875,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -4231,7 +4907,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4919,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4932,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -4308,7 +4984,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4320,7 +4996,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4333,7 +5009,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Cluster) GetId() string {
@@ -4422,7 +5098,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4434,7 +5110,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4447,7 +5123,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ClusterView) GetId() string {
@@ -4524,7 +5200,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +5212,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +5225,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -4642,7 +5318,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4654,7 +5330,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4667,7 +5343,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Sandbox) GetId() string {
@@ -4772,7 +5448,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4784,7 +5460,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4797,7 +5473,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -4843,7 +5519,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4855,7 +5531,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4868,7 +5544,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Difference) GetPart() string {
@@ -4914,7 +5590,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdd\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x04\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -4932,7 +5608,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bbalancer\x18\f \x01(\tR\bbalancer\x12!\n" +
 	"\fbalancer_why\x18\r \x01(\tR\vbalancerWhy\x125\n" +
 	"\x06routes\x18\x0e \x03(\v2\x13.swarmnet.v1.PrefixB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\x06routes\x12-\n" +
-	"\rfeature_level\x18\x0f \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\"\xa0\x01\n" +
+	"\rfeature_level\x18\x0f \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12>\n" +
+	"\tresources\x18\x10 \x01(\v2\x16.swarmnet.v1.ResourcesB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\tresources\x12*\n" +
+	"\vcontrollers\x18\x11 \x03(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\vcontrollers\"\xa0\x01\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -5106,25 +5784,28 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcondition\x18\x01 \x01(\x0e2\x1d.swarmnet.v1.RestartConditionR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12!\n" +
 	"\fmax_attempts\x18\x03 \x01(\rR\vmaxAttempts\x121\n" +
-	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\x86\x02\n" +
+	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xad\x02\n" +
 	"\vHealthCheck\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x19\n" +
 	"\btcp_port\x18\x02 \x01(\rR\atcpPort\x125\n" +
 	"\binterval\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
 	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
 	"\aretries\x18\x05 \x01(\rR\aretries\x12<\n" +
-	"\fstart_period\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\"W\n" +
+	"\fstart_period\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12%\n" +
+	"\vreport_only\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\n" +
+	"reportOnly\"W\n" +
 	"\tDNSConfig\x12\x18\n" +
 	"\aservers\x18\x01 \x03(\fR\aservers\x12\x16\n" +
 	"\x06search\x18\x02 \x03(\tR\x06search\x12\x18\n" +
 	"\aoptions\x18\x03 \x03(\tR\aoptions\"3\n" +
 	"\tHostEntry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\fR\x04addr\"O\n" +
+	"\x04addr\x18\x02 \x01(\fR\x04addr\"m\n" +
 	"\tPlacement\x12 \n" +
 	"\vconstraints\x18\x01 \x03(\tR\vconstraints\x12 \n" +
 	"\fmax_per_node\x18\x02 \x01(\rR\n" +
-	"maxPerNode\"\x97\x05\n" +
+	"maxPerNode\x12\x1c\n" +
+	"\x06spread\x18\x03 \x03(\tB\x04\x90\xb5\x18\x03R\x06spread\"\xa7\b\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x10\n" +
 	"\x03env\x18\x02 \x03(\tR\x03env\x12\x10\n" +
@@ -5143,10 +5824,54 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fforce_update\x18\r \x01(\x04R\vforceUpdate\x12\x12\n" +
 	"\x04user\x18\x0e \x01(\tR\x04user\x12\x14\n" +
 	"\x05stdin\x18\x0f \x01(\bR\x05stdin\x12\x10\n" +
-	"\x03tty\x18\x10 \x01(\bR\x03tty\x1a9\n" +
+	"\x03tty\x18\x10 \x01(\bR\x03tty\x12>\n" +
+	"\tresources\x18\x11 \x01(\v2\x1a.swarmnet.v1.TaskResourcesB\x04\x90\xb5\x18\x03R\tresources\x123\n" +
+	"\aulimits\x18\x12 \x03(\v2\x13.swarmnet.v1.UlimitB\x04\x90\xb5\x18\x03R\aulimits\x12B\n" +
+	"\asysctls\x18\x13 \x03(\v2\".swarmnet.v1.TaskSpec.SysctlsEntryB\x04\x90\xb5\x18\x03R\asysctls\x12=\n" +
+	"\n" +
+	"privileges\x18\x14 \x01(\v2\x17.swarmnet.v1.PrivilegesB\x04\x90\xb5\x18\x03R\n" +
+	"privileges\x120\n" +
+	"\x06mounts\x18\x15 \x03(\v2\x12.swarmnet.v1.MountB\x04\x90\xb5\x18\x03R\x06mounts\x12(\n" +
+	"\room_score_adj\x18\x16 \x01(\x05B\x04\x90\xb5\x18\x03R\voomScoreAdj\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc1\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fSysctlsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"K\n" +
+	"\tResources\x12\x1b\n" +
+	"\tnano_cpus\x18\x01 \x01(\x04R\bnanoCpus\x12!\n" +
+	"\fmemory_bytes\x18\x02 \x01(\x04R\vmemoryBytes\"\\\n" +
+	"\x06Limits\x12\x1b\n" +
+	"\tnano_cpus\x18\x01 \x01(\x04R\bnanoCpus\x12!\n" +
+	"\fmemory_bytes\x18\x02 \x01(\x04R\vmemoryBytes\x12\x12\n" +
+	"\x04pids\x18\x03 \x01(\x04R\x04pids\"x\n" +
+	"\rTaskResources\x12+\n" +
+	"\x06limits\x18\x01 \x01(\v2\x13.swarmnet.v1.LimitsR\x06limits\x12:\n" +
+	"\freservations\x18\x02 \x01(\v2\x16.swarmnet.v1.ResourcesR\freservations\"D\n" +
+	"\x06Ulimit\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04soft\x18\x02 \x01(\x03R\x04soft\x12\x12\n" +
+	"\x04hard\x18\x03 \x01(\x03R\x04hard\"\x87\x01\n" +
+	"\n" +
+	"Privileges\x12\x17\n" +
+	"\acap_add\x18\x01 \x03(\tR\x06capAdd\x12\x19\n" +
+	"\bcap_drop\x18\x02 \x03(\tR\acapDrop\x12/\n" +
+	"\x11no_new_privileges\x18\x03 \x01(\bH\x00R\x0fnoNewPrivileges\x88\x01\x01B\x14\n" +
+	"\x12_no_new_privileges\"\xb1\x01\n" +
+	"\x05Mount\x12*\n" +
+	"\x04type\x18\x01 \x01(\x0e2\x16.swarmnet.v1.MountTypeR\x04type\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x1b\n" +
+	"\tread_only\x18\x04 \x01(\bR\breadOnly\x12/\n" +
+	"\x05tmpfs\x18\x05 \x01(\v2\x19.swarmnet.v1.TmpfsOptionsR\x05tmpfs\"y\n" +
+	"\fTmpfsOptions\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
+	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\x12\x12\n" +
+	"\x04exec\x18\x05 \x01(\bR\x04exec\"\xfd\x01\n" +
 	"\n" +
 	"TaskStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.TaskStateR\x05state\x12*\n" +
@@ -5154,7 +5879,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x10\n" +
 	"\x03err\x18\x04 \x01(\tR\x03err\x12\x1b\n" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
-	"\x03pid\x18\x06 \x01(\x05R\x03pid\"\xbd\x05\n" +
+	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
+	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xbd\x05\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -5334,7 +6060,16 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x1dRESTART_CONDITION_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15RESTART_CONDITION_ANY\x10\x01\x12 \n" +
 	"\x1cRESTART_CONDITION_ON_FAILURE\x10\x02\x12\x1a\n" +
-	"\x16RESTART_CONDITION_NONE\x10\x03*\x8d\x01\n" +
+	"\x16RESTART_CONDITION_NONE\x10\x03*|\n" +
+	"\vHealthState\x12\x1c\n" +
+	"\x18HEALTH_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15HEALTH_STATE_STARTING\x10\x01\x12\x18\n" +
+	"\x14HEALTH_STATE_HEALTHY\x10\x02\x12\x1a\n" +
+	"\x16HEALTH_STATE_UNHEALTHY\x10\x03*R\n" +
+	"\tMountType\x12\x1a\n" +
+	"\x16MOUNT_TYPE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10MOUNT_TYPE_TMPFS\x10\x01\x12\x13\n" +
+	"\x0fMOUNT_TYPE_BIND\x10\x02*\x8d\x01\n" +
 	"\vNetworkMode\x12\x1c\n" +
 	"\x18NETWORK_MODE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15NETWORK_MODE_NETWORKS\x10\x01\x12\x15\n" +
@@ -5360,8 +6095,8 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_objects_proto_rawDescData
 }
 
-var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -5376,178 +6111,199 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(TaskState)(0),                // 10: swarmnet.v1.TaskState
 	(DesiredState)(0),             // 11: swarmnet.v1.DesiredState
 	(RestartCondition)(0),         // 12: swarmnet.v1.RestartCondition
-	(NetworkMode)(0),              // 13: swarmnet.v1.NetworkMode
-	(SandboxState)(0),             // 14: swarmnet.v1.SandboxState
-	(*Prefix)(nil),                // 15: swarmnet.v1.Prefix
-	(*Meta)(nil),                  // 16: swarmnet.v1.Meta
-	(*NodeSpec)(nil),              // 17: swarmnet.v1.NodeSpec
-	(*NodeDescription)(nil),       // 18: swarmnet.v1.NodeDescription
-	(*NodeStatus)(nil),            // 19: swarmnet.v1.NodeStatus
-	(*Node)(nil),                  // 20: swarmnet.v1.Node
-	(*PartFailure)(nil),           // 21: swarmnet.v1.PartFailure
-	(*DegradedPort)(nil),          // 22: swarmnet.v1.DegradedPort
-	(*IPAMConfig)(nil),            // 23: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 24: swarmnet.v1.NetworkSpec
-	(*Subnet)(nil),                // 25: swarmnet.v1.Subnet
-	(*Network)(nil),               // 26: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 27: swarmnet.v1.Endpoint
-	(*PeerEndpoint)(nil),          // 28: swarmnet.v1.PeerEndpoint
-	(*PortSpec)(nil),              // 29: swarmnet.v1.PortSpec
-	(*NetworkAttachment)(nil),     // 30: swarmnet.v1.NetworkAttachment
-	(*UpdateConfig)(nil),          // 31: swarmnet.v1.UpdateConfig
-	(*ServiceSpec)(nil),           // 32: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 33: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 34: swarmnet.v1.UpdateStatus
-	(*Service)(nil),               // 35: swarmnet.v1.Service
-	(*ServiceStatus)(nil),         // 36: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 37: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 38: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 39: swarmnet.v1.HealthCheck
-	(*DNSConfig)(nil),             // 40: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 41: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 42: swarmnet.v1.Placement
-	(*TaskSpec)(nil),              // 43: swarmnet.v1.TaskSpec
-	(*TaskStatus)(nil),            // 44: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 45: swarmnet.v1.Task
-	(*AddrPool)(nil),              // 46: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 47: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 48: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 49: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 50: swarmnet.v1.CertificateAuthority
-	(*Cluster)(nil),               // 51: swarmnet.v1.Cluster
-	(*ClusterView)(nil),           // 52: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 53: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 54: swarmnet.v1.Sandbox
-	(*NodeDiff)(nil),              // 55: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 56: swarmnet.v1.Difference
-	nil,                           // 57: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 58: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 59: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 60: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 61: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 62: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 63: swarmnet.v1.TaskSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 64: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 65: google.protobuf.Duration
+	(HealthState)(0),              // 13: swarmnet.v1.HealthState
+	(MountType)(0),                // 14: swarmnet.v1.MountType
+	(NetworkMode)(0),              // 15: swarmnet.v1.NetworkMode
+	(SandboxState)(0),             // 16: swarmnet.v1.SandboxState
+	(*Prefix)(nil),                // 17: swarmnet.v1.Prefix
+	(*Meta)(nil),                  // 18: swarmnet.v1.Meta
+	(*NodeSpec)(nil),              // 19: swarmnet.v1.NodeSpec
+	(*NodeDescription)(nil),       // 20: swarmnet.v1.NodeDescription
+	(*NodeStatus)(nil),            // 21: swarmnet.v1.NodeStatus
+	(*Node)(nil),                  // 22: swarmnet.v1.Node
+	(*PartFailure)(nil),           // 23: swarmnet.v1.PartFailure
+	(*DegradedPort)(nil),          // 24: swarmnet.v1.DegradedPort
+	(*IPAMConfig)(nil),            // 25: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 26: swarmnet.v1.NetworkSpec
+	(*Subnet)(nil),                // 27: swarmnet.v1.Subnet
+	(*Network)(nil),               // 28: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 29: swarmnet.v1.Endpoint
+	(*PeerEndpoint)(nil),          // 30: swarmnet.v1.PeerEndpoint
+	(*PortSpec)(nil),              // 31: swarmnet.v1.PortSpec
+	(*NetworkAttachment)(nil),     // 32: swarmnet.v1.NetworkAttachment
+	(*UpdateConfig)(nil),          // 33: swarmnet.v1.UpdateConfig
+	(*ServiceSpec)(nil),           // 34: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 35: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 36: swarmnet.v1.UpdateStatus
+	(*Service)(nil),               // 37: swarmnet.v1.Service
+	(*ServiceStatus)(nil),         // 38: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 39: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 40: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 41: swarmnet.v1.HealthCheck
+	(*DNSConfig)(nil),             // 42: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 43: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 44: swarmnet.v1.Placement
+	(*TaskSpec)(nil),              // 45: swarmnet.v1.TaskSpec
+	(*Resources)(nil),             // 46: swarmnet.v1.Resources
+	(*Limits)(nil),                // 47: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 48: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 49: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 50: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 51: swarmnet.v1.Mount
+	(*TmpfsOptions)(nil),          // 52: swarmnet.v1.TmpfsOptions
+	(*TaskStatus)(nil),            // 53: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 54: swarmnet.v1.Task
+	(*AddrPool)(nil),              // 55: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 56: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 57: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 58: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 59: swarmnet.v1.CertificateAuthority
+	(*Cluster)(nil),               // 60: swarmnet.v1.Cluster
+	(*ClusterView)(nil),           // 61: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 62: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 63: swarmnet.v1.Sandbox
+	(*NodeDiff)(nil),              // 64: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 65: swarmnet.v1.Difference
+	nil,                           // 66: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 67: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 68: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 69: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 70: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 71: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 72: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 73: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 74: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	64,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	57,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	74,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	66,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
-	15,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	2,   // 6: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	64,  // 7: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	16,  // 8: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
-	17,  // 9: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
-	18,  // 10: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
-	19,  // 11: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
-	0,   // 12: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
-	15,  // 13: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	22,  // 14: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	21,  // 15: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	5,   // 16: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	15,  // 17: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	15,  // 18: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	58,  // 19: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	59,  // 20: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	60,  // 21: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	23,  // 22: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	15,  // 23: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	15,  // 24: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	61,  // 25: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	16,  // 26: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	24,  // 27: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	25,  // 28: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	16,  // 29: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	15,  // 30: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	40,  // 31: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	27,  // 32: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	11,  // 33: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	10,  // 34: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	5,   // 35: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	6,   // 36: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	65,  // 37: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	7,   // 38: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	8,   // 39: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	65,  // 40: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	62,  // 41: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
-	3,   // 42: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	43,  // 43: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	30,  // 44: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	4,   // 45: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	29,  // 46: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	31,  // 47: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	31,  // 48: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	9,   // 49: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	64,  // 50: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	64,  // 51: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	16,  // 52: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	32,  // 53: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	32,  // 54: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	33,  // 55: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	29,  // 56: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	34,  // 57: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	36,  // 58: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	37,  // 59: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	10,  // 60: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	12,  // 61: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	65,  // 62: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	65,  // 63: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	65,  // 64: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	65,  // 65: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	65,  // 66: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	63,  // 67: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	40,  // 68: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	41,  // 69: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	38,  // 70: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	42,  // 71: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	39,  // 72: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	65,  // 73: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	10,  // 74: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	64,  // 75: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 76: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	43,  // 77: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	30,  // 78: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	29,  // 79: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	11,  // 80: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	44,  // 81: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	64,  // 82: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	64,  // 83: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	30,  // 84: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	15,  // 85: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	46,  // 86: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	65,  // 87: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	65,  // 88: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	65,  // 89: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	65,  // 90: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	0,   // 91: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	16,  // 92: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	47,  // 93: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	48,  // 94: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	49,  // 95: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	50,  // 96: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	49,  // 97: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	43,  // 98: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	13,  // 99: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	30,  // 100: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	29,  // 101: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	16,  // 102: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	53,  // 103: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	27,  // 104: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	29,  // 105: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 106: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	44,  // 107: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	64,  // 108: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	64,  // 109: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	56,  // 110: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	21,  // 111: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	112, // [112:112] is the sub-list for method output_type
-	112, // [112:112] is the sub-list for method input_type
-	112, // [112:112] is the sub-list for extension type_name
-	112, // [112:112] is the sub-list for extension extendee
-	0,   // [0:112] is the sub-list for field type_name
+	17,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
+	46,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
+	74,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	18,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
+	19,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
+	20,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
+	21,  // 12: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
+	0,   // 13: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
+	17,  // 14: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
+	24,  // 15: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	23,  // 16: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
+	17,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	17,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	67,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	68,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	69,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	25,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	17,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	17,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	70,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	18,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	26,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	27,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	18,  // 30: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	17,  // 31: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	42,  // 32: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	29,  // 33: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	11,  // 34: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	75,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	75,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	71,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
+	45,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	32,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	4,   // 46: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
+	31,  // 47: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	33,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	33,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	74,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	74,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	18,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	34,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	34,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	35,  // 56: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	31,  // 57: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	36,  // 58: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	38,  // 59: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	39,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	75,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	75,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	75,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	75,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	75,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	72,  // 68: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	42,  // 69: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	43,  // 70: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	40,  // 71: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	44,  // 72: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	41,  // 73: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	75,  // 74: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	48,  // 75: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	49,  // 76: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	73,  // 77: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	50,  // 78: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	51,  // 79: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	47,  // 80: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	46,  // 81: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	14,  // 82: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	52,  // 83: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	10,  // 84: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	74,  // 85: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	13,  // 86: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	18,  // 87: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	45,  // 88: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	32,  // 89: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	31,  // 90: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	11,  // 91: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	53,  // 92: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	74,  // 93: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	74,  // 94: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	32,  // 95: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	17,  // 96: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	55,  // 97: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	75,  // 98: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	75,  // 99: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	75,  // 100: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	75,  // 101: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	0,   // 102: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	18,  // 103: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	56,  // 104: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	57,  // 105: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	58,  // 106: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	59,  // 107: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	58,  // 108: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	45,  // 109: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	15,  // 110: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	32,  // 111: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	31,  // 112: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	18,  // 113: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	62,  // 114: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	29,  // 115: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	31,  // 116: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	16,  // 117: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	53,  // 118: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	74,  // 119: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	74,  // 120: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	65,  // 121: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	23,  // 122: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	123, // [123:123] is the sub-list for method output_type
+	123, // [123:123] is the sub-list for method input_type
+	123, // [123:123] is the sub-list for extension type_name
+	123, // [123:123] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -5556,13 +6312,14 @@ func file_swarmnet_v1_objects_proto_init() {
 		return
 	}
 	file_swarmnet_v1_level_proto_init()
+	file_swarmnet_v1_objects_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
-			NumEnums:      15,
-			NumMessages:   49,
+			NumEnums:      17,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

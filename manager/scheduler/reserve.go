@@ -1,0 +1,26 @@
+package scheduler
+
+import "github.com/swarmnet/swarmnet"
+
+// reserve counts the reservations of a task on a node.
+func (p *planner) reserve(t swarmnet.Task, node swarmnet.NodeID) {
+	r, more := p.reserved[node], t.Spec.Resources.Reservations
+	r.NanoCPUs += more.NanoCPUs
+	r.MemoryBytes += more.MemoryBytes
+	p.reserved[node] = r
+}
+
+// unfit returns the reason why a node cannot take a task now, or "" if it can. It does not check constraints.
+func (p *planner) unfit(t swarmnet.Task, n swarmnet.Node) string {
+	if why := p.d.View().Unfit(t, n); why != "" {
+		return why
+	}
+	wants, reserved, has := t.Spec.Resources.Reservations, p.reserved[n.ID], n.Description.Resources
+	switch {
+	case wants.NanoCPUs > 0 && reserved.NanoCPUs+wants.NanoCPUs > has.NanoCPUs:
+		return "it has too little CPU left to reserve"
+	case wants.MemoryBytes > 0 && reserved.MemoryBytes+wants.MemoryBytes > has.MemoryBytes:
+		return "it has too little memory left to reserve"
+	}
+	return ""
+}

@@ -1,0 +1,98 @@
+package wire
+
+import (
+	"math"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// unlessZero returns m, or nil if v is zero. An empty message would need the feature level of its field.
+func unlessZero[T comparable, M any](v T, m *M) *M {
+	var zero T
+	if v == zero {
+		return nil
+	}
+	return m
+}
+
+func optional[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	return new(*p)
+}
+
+func resourcesTo(r swarmnet.Resources) *pb.Resources {
+	return unlessZero(r, &pb.Resources{NanoCpus: r.NanoCPUs, MemoryBytes: r.MemoryBytes})
+}
+
+func resourcesFrom(m *pb.Resources) swarmnet.Resources {
+	return swarmnet.Resources{NanoCPUs: m.GetNanoCpus(), MemoryBytes: m.GetMemoryBytes()}
+}
+
+// confinementTo sets the resources, privileges, sysctls and mounts of m.
+func confinementTo(m *pb.TaskSpec, s swarmnet.TaskSpec) {
+	if l := s.Resources.Limits; s.Resources != (swarmnet.TaskResources{}) {
+		m.Resources = &pb.TaskResources{
+			Limits:       unlessZero(l, &pb.Limits{NanoCpus: l.NanoCPUs, MemoryBytes: l.MemoryBytes, Pids: l.Pids}),
+			Reservations: resourcesTo(s.Resources.Reservations),
+		}
+	}
+	if p := s.Privileges; !p.IsZero() {
+		m.Privileges = &pb.Privileges{
+			CapAdd: words(p.CapAdd), CapDrop: words(p.CapDrop), NoNewPrivileges: optional(p.NoNewPrivileges),
+		}
+	}
+	m.Ulimits = each(s.Ulimits, func(u swarmnet.Ulimit) *pb.Ulimit {
+		return &pb.Ulimit{Name: u.Name, Soft: u.Soft, Hard: u.Hard}
+	})
+	m.Sysctls, m.Mounts = labels(s.Sysctls), each(s.Mounts, mountTo)
+	m.OomScoreAdj = int32(min(max(s.OOMScoreAdj, math.MinInt32), math.MaxInt32))
+}
+
+// confinement is the inverse of confinementTo.
+func (d *decoder) confinement(s *swarmnet.TaskSpec, m *pb.TaskSpec) {
+	l := m.GetResources().GetLimits()
+	s.Resources = swarmnet.TaskResources{
+		Limits:       swarmnet.Limits{NanoCPUs: l.GetNanoCpus(), MemoryBytes: l.GetMemoryBytes(), Pids: l.GetPids()},
+		Reservations: resourcesFrom(m.GetResources().GetReservations()),
+	}
+	if p := m.GetPrivileges(); p != nil {
+		s.Privileges = swarmnet.Privileges{
+			CapAdd: words(p.GetCapAdd()), CapDrop: words(p.GetCapDrop()), NoNewPrivileges: optional(p.NoNewPrivileges),
+		}
+	}
+	s.Ulimits = each(m.GetUlimits(), func(u *pb.Ulimit) swarmnet.Ulimit {
+		return swarmnet.Ulimit{Name: u.GetName(), Soft: u.GetSoft(), Hard: u.GetHard()}
+	})
+	s.Sysctls, s.Mounts = labels(m.GetSysctls()), decodeEach(d, m.GetMounts(), (*decoder).mount)
+	s.OOMScoreAdj = int(m.GetOomScoreAdj())
+}
+
+func mountTo(m swarmnet.Mount) *pb.Mount {
+	o := m.Tmpfs
+	options := &pb.TmpfsOptions{SizeBytes: o.SizeBytes, Mode: o.Mode, Uid: o.UID, Gid: o.GID, Exec: o.Exec}
+	return &pb.Mount{
+		Type: enumTo[pb.MountType](m.Type), Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly,
+		Tmpfs: unlessZero(o, options),
+	}
+}
+
+func (d *decoder) mount(m *pb.Mount) swarmnet.Mount {
+	o := m.GetTmpfs()
+	return swarmnet.Mount{
+		Type:   enumFrom(d, "mount type", m.GetType(), swarmnet.MountBind),
+		Source: m.GetSource(), Target: m.GetTarget(), ReadOnly: m.GetReadOnly(),
+		Tmpfs: swarmnet.TmpfsOptions{
+			SizeBytes: o.GetSizeBytes(), Mode: o.GetMode(), UID: o.GetUid(), GID: o.GetGid(), Exec: o.GetExec(),
+		},
+	}
+}
+
+// healthTo leaves the field unspecified without a health check, as lower feature levels store it.
+func healthTo(h swarmnet.HealthState) pb.HealthState { return pb.HealthState(h) }
+
+func (d *decoder) health(m pb.HealthState) swarmnet.HealthState {
+	return enumFrom(d, "health", m+1, swarmnet.Unhealthy)
+}

@@ -1,0 +1,163 @@
+package swarmnet
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+const (
+	minNanoCPUs = 1e7 // the kernel's least quota is 1 ms, here of every 100 ms
+	maxNanoCPUs = 1e5 * 1e9
+	minMemory   = 6 << 20 // hardly a program starts with less
+	maxMemory   = 1 << 60
+	maxPids     = 1 << 22 // PID_MAX_LIMIT of the kernel
+)
+
+// validateConfinement checks resources, privileges, sysctls and mounts.
+func (t TaskSpec) validateConfinement() error {
+	if t.OOMScoreAdj < -1000 || t.OOMScoreAdj > 1000 {
+		return fmt.Errorf("OOM score %d is not possible: a number from -1000 to 1000 is wanted", t.OOMScoreAdj)
+	}
+	return cmp.Or(t.Resources.validate(), t.Privileges.Validate(), validateUlimits(t.Ulimits),
+		validateSysctls(t.Sysctls), validateMounts(t.Mounts))
+}
+
+func (r TaskResources) validate() error {
+	limit, reserved := r.Limits, r.Reservations
+	switch {
+	case limit.NanoCPUs != 0 && limit.NanoCPUs < minNanoCPUs:
+		return fmt.Errorf("a limit of %g CPUs is too low: the least is 0.01", float64(limit.NanoCPUs)/1e9)
+	case limit.MemoryBytes != 0 && limit.MemoryBytes < minMemory:
+		return fmt.Errorf("a memory limit of %d bytes is too low: the least is 6 MiB", limit.MemoryBytes)
+	case max(limit.NanoCPUs, reserved.NanoCPUs) > maxNanoCPUs:
+		return errors.New("more than 100000 CPUs are not possible")
+	case max(limit.MemoryBytes, reserved.MemoryBytes) > maxMemory:
+		return errors.New("more than 1 EiB of memory is not possible")
+	case limit.Pids > maxPids:
+		return fmt.Errorf("a limit of %d processes is too high: the kernel has at most %d", limit.Pids, maxPids)
+	case limit.NanoCPUs != 0 && reserved.NanoCPUs > limit.NanoCPUs:
+		return errors.New("the CPU reservation is above the limit: lower it, or raise the limit")
+	case limit.MemoryBytes != 0 && reserved.MemoryBytes > limit.MemoryBytes:
+		return errors.New("the memory reservation is above the limit: lower it, or raise the limit")
+	}
+	return nil
+}
+
+// Validate checks the names of the capabilities.
+func (p Privileges) Validate() error {
+	for _, name := range slices.Concat(p.CapAdd, p.CapDrop) {
+		if name != AllCapabilities && !slices.Contains(CapabilityNames(), name) {
+			return fmt.Errorf("capability %q does not exist: ALL or a name such as CAP_NET_RAW is wanted", name)
+		}
+		if slices.Contains(p.CapAdd, name) && slices.Contains(p.CapDrop, name) {
+			return fmt.Errorf("capability %s is both added and dropped: choose one", name)
+		}
+	}
+	return nil
+}
+
+// Validate checks the name and the values.
+func (u Ulimit) Validate() error {
+	switch {
+	case !slices.Contains(UlimitNames(), u.Name):
+		return fmt.Errorf("ulimit %q does not exist: one of %s is wanted", u.Name, strings.Join(UlimitNames(), ", "))
+	case u.Soft < Unlimited || u.Hard < Unlimited:
+		return fmt.Errorf("ulimit %s is negative: only -1 is possible, for no limit", u.Name)
+	case uint64(u.Soft) > uint64(u.Hard):
+		return fmt.Errorf("ulimit %s has the soft limit %d above the hard limit %d", u.Name, u.Soft, u.Hard)
+	}
+	return nil
+}
+
+func validateUlimits(all []Ulimit) error {
+	for i, u := range all {
+		if err := u.Validate(); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(all[:i], func(o Ulimit) bool { return o.Name == u.Name }) {
+			return fmt.Errorf("ulimit %s is given twice", u.Name)
+		}
+	}
+	return nil
+}
+
+// networkSysctl reports whether the agent keeps a sysctl at its own value in sandboxes.
+func networkSysctl(key string) bool {
+	switch path.Ext(key) {
+	case ".rp_filter", ".accept_dad", ".accept_ra", ".disable_ipv6":
+		return true
+	}
+	return strings.HasPrefix(key, "net.ipv4.vs.") || strings.HasPrefix(key, "net.netfilter.nf_conntrack_tcp_")
+}
+
+func validateSysctls(all map[string]string) error {
+	odd := func(r rune) bool { return r == '/' || r <= ' ' || r > '~' }
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		switch value := all[key]; {
+		case strings.ContainsFunc(key, odd) || slices.Contains(strings.Split(key, "."), ""):
+			return fmt.Errorf("%q is not the name of a sysctl: write it like net.core.somaxconn", key)
+		case SysctlNamespace(key) == "":
+			return fmt.Errorf("sysctl %s would change the whole host: a task has its own net.*, fs.mqueue.*, "+
+				"kernel.msg*, kernel.sem, kernel.shm* and kernel.domainname", key)
+		case networkSysctl(key):
+			return fmt.Errorf("sysctl %s cannot be changed: swarmnet sets it, because its networks rely on it", key)
+		case value == "" || strings.ContainsAny(value, "\x00\r\n"):
+			return fmt.Errorf("sysctl %s needs a value of one line, not %q", key, value)
+		}
+	}
+	return nil
+}
+
+// Validate checks the mount without knowledge of a node's files.
+func (m Mount) Validate() error {
+	plain := func(p string) bool {
+		return path.IsAbs(p) && path.Clean(p) == p && !strings.ContainsFunc(p, unicode.IsControl)
+	}
+	switch {
+	case m.Type > MountBind:
+		return fmt.Errorf("mount type %s does not exist: tmpfs and bind do", m.Type)
+	case !plain(m.Target) || m.Target == "/":
+		return fmt.Errorf("mount target %q is not possible: an absolute path such as /tmp is wanted", m.Target)
+	case m.Target == "/dev" || strings.HasPrefix(m.Target+"/", "/proc/"):
+		return fmt.Errorf("mount target %s is not possible: a task has its own /dev and /proc", m.Target)
+	case m.Type == MountBind && !plain(m.Source):
+		return fmt.Errorf("mount source %q is not possible: an absolute path on the node is wanted", m.Source)
+	case m.Type == MountBind && m.Tmpfs != TmpfsOptions{}:
+		return fmt.Errorf("the bind mount on %s takes no options of a tmpfs", m.Target)
+	case m.Type == MountTmpfs && m.Source != "":
+		return fmt.Errorf("the tmpfs on %s takes no source", m.Target)
+	case m.Tmpfs.Mode > 0o7777:
+		return fmt.Errorf("mode %o of the tmpfs on %s is not possible: the highest is 7777", m.Tmpfs.Mode, m.Target)
+	}
+	return nil
+}
+
+func validateMounts(all []Mount) error {
+	seen := map[string]bool{}
+	for _, m := range all {
+		if err := m.Validate(); err != nil {
+			return err
+		}
+		if seen[m.Target] {
+			return fmt.Errorf("%s is the target of two mounts", m.Target)
+		}
+		seen[m.Target] = true
+	}
+	return nil
+}
+
+// hasNetSysctl reports whether the task changes a setting of its network stack.
+func (t TaskSpec) hasNetSysctl() bool {
+	for key := range t.Sysctls {
+		if SysctlNamespace(key) == "net" {
+			return true
+		}
+	}
+	return false
+}
