@@ -14,6 +14,7 @@ RACETEST  := CGO_ENABLED=$(if $(RACE),1,0) $(TEST) $(RACE)
 BIN       := $(CURDIR)/bin
 TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
+NODE      := $(CURDIR)/.cache/node
 ETCD      := .cache/etcd/etcd
 # The version that upgrades are tested from, built from the repository's history. A shallow clone lacks it.
 FIRST     := d4e4607
@@ -63,8 +64,8 @@ test-race: $(BIN)/nsexec
 
 # The tests of whole clusters that ask for -short: testing.Short() and sequences.Count stand in the test itself.
 LONG = $(shell awk -F'[^A-Za-z0-9]+' '/^func / { name = $$2 } name ~ /^Test/ && /testing\.Short|sequences\.Count/ { print name; name = "" }' lab/*_test.go e2e/*_test.go)
-e2e-long: build $(CNI)/stamp $(if $(HISTORY),$(OLD))
-	$(E2E) -run '^($(subst $() ,|,$(LONG)))$$' ./lab ./e2e
+e2e-long: build $(CNI)/stamp $(if $(HISTORY),$(OLD)) $(if $(shell command -v npm),$(NODE)/stamp)
+	NODE_PATH=$(NODE)/node_modules $(E2E) -run '^($(subst $() ,|,$(LONG)))$$' ./lab ./e2e
 
 # Upgrades from the first version whose stored forms are kept, and back: see e2e/upgrade_test.go.
 $(OLD):
@@ -77,7 +78,7 @@ e2e-upgrade: build $(OLD)
 # Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-long` has minutes of it, and a fixed walk of members. A failure prints its seed and steps.
 DURATION ?= 10m
 soak: build
-	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) SWARMNET_SEED=$(SEED) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members)$$' ./e2e
+	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) SWARMNET_SEED=$(SEED) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
 
 # What this machine's kernel may lack, on Debian's kernel in a virtual machine: the same kernel tests, static, and a lab.
 # e2e-vm-long has tests of whole clusters over IPVS that take as long again: updates without failed requests, a node that dies, external services; and the
@@ -148,6 +149,12 @@ $(TOOLS)/stamp: tools/go.mod tools/go.sum
 $(CNI)/stamp: tools/cni/go.mod tools/cni/go.sum
 	mkdir -p $(CNI)
 	cd tools/cni && $(GO) build -o $(CNI)/ tool
+	touch $@
+
+# gRPC for the programs in Node.js that the tests run.
+$(NODE)/stamp: tools/node/package.json tools/node/package-lock.json
+	mkdir -p $(NODE) && cp $^ $(NODE)
+	cd $(NODE) && npm ci --ignore-scripts --no-audit --no-fund
 	touch $@
 
 fmt:
