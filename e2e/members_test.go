@@ -19,7 +19,8 @@ import (
 
 const (
 	// certExpiry is the shortest life of certificates. A node that sleeps so long wakes up with one that has run out.
-	certExpiry = time.Minute
+	certExpiry        = time.Minute
+	defaultCertExpiry = 90 * 24 * time.Hour
 	// memberSeed is the walk of `make test-long`. `make soak` takes another one.
 	memberSeed = 1
 )
@@ -34,11 +35,15 @@ func TestE2EMembers(t *testing.T) {
 		t.Skip("long: make test-long runs it")
 	}
 	t.Parallel()
+	walkMembers(t, nil)
+}
+
+func walkMembers(t *testing.T, clocks *clocks) {
 	seed, duration := chaosOptions(t, 0)
 	if duration == 0 && os.Getenv("SWARMNET_SEED") == "" {
 		seed = memberSeed
 	}
-	m := newMembers(t, seed)
+	m := newMembers(t, seed, clocks)
 	for end := time.Now().Add(duration); m.steps == 0 || time.Now().Before(end); {
 		m.sleep()
 		events := m.events()
@@ -71,12 +76,17 @@ type members struct {
 	asleep  string            // the node that has no power until its certificate has run out
 	since   time.Time
 	acked   []string
+	clocks  *clocks // nil if all nodes have the machine's clock
 }
 
-func newMembers(t *testing.T, seed uint64) *members {
+func newMembers(t *testing.T, seed uint64, clocks *clocks) *members {
+	program, old, expiry := binary, os.Getenv("SWARMNET_OLD"), certExpiry
+	if clocks != nil {
+		program, old, expiry = clocks.binary, "", defaultCertExpiry
+	}
 	m := &members{
-		cluster: cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 5, NoCluster: true}), t},
-		rand:    rand.New(rand.NewPCG(seed, 11)), began: time.Now(), old: os.Getenv("SWARMNET_OLD"),
+		cluster: cluster{labtest.Up(t, lab.Config{Binary: program, Managers: 5, NoCluster: true}), t},
+		rand:    rand.New(rand.NewPCG(seed, 11)), began: time.Now(), old: old, clocks: clocks,
 		manager: map[string]bool{}, addr: map[string]string{},
 	}
 	t.Cleanup(func() {
@@ -88,7 +98,7 @@ func newMembers(t *testing.T, seed uint64) *members {
 		n := fmt.Sprint("n", i+1)
 		m.start(n, true)
 		if i == 0 {
-			m.must(n, "cluster", "init", "--cert-expiry", certExpiry.String())
+			m.must(n, "cluster", "init", "--cert-expiry", expiry.String())
 			m.manager[n] = true
 			continue
 		}
@@ -118,6 +128,9 @@ func (m *members) events() []func() {
 	}
 	if m.old != "" {
 		all = append(all, func() { m.downgrade(m.pick(m.awake(true, true))) })
+	}
+	if m.clocks != nil {
+		all = append(all, func() { m.blackout(defaultCertExpiry) }, func() { m.blackout(10 * defaultCertExpiry) })
 	}
 	return all
 }
@@ -363,6 +376,9 @@ func (m *members) start(node string, boot bool) {
 	if boot {
 		m.addr[node] = lab.Addr(node).String()
 	}
+	if m.clocks != nil {
+		m.setClock(node)
+	}
 	m.say("start %s at %s", node, m.addr[node])
 	m.startDaemon(node, m.flags(node)...)
 }
@@ -430,7 +446,9 @@ func (m *members) sleep() {
 // wake gives the node power again that sleeps, when its certificate has run out.
 func (m *members) wake() {
 	m.t.Helper()
-	time.Sleep(time.Until(m.since.Add(certExpiry + time.Second)))
+	if m.clocks == nil { // otherwise it ran out in a blackout
+		time.Sleep(time.Until(m.since.Add(certExpiry + time.Second)))
+	}
 	m.start(m.asleep, true)
 	m.asleep = ""
 }
