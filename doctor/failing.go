@@ -16,9 +16,9 @@ func failing(f Facts) []Finding {
 			continue
 		}
 		cure := "`swarmnet diff` shows what is missing; the daemon goes on trying, and the reason is in its log, too"
-		found := p.Part + " is not in force: " + p.Why
+		found := p.Part + " is not applied: " + p.Why
 		if p.Part == swarmnet.PartPorts || p.Part == swarmnet.PartNetworks {
-			found = p.Part + " are not, or not all, in force: " + p.Why
+			found = p.Part + " are not fully applied: " + p.Why
 		}
 		out = append(out, Finding{"desired-state", Wrong, found, cure})
 	}

@@ -12,7 +12,7 @@ func TestFailing(t *testing.T) {
 	ports := swarmnet.PartFailure{Part: swarmnet.PartPorts, Why: "table inet t: operation not permitted"}
 	got := failing(Facts{Failing: []swarmnet.PartFailure{ports}, Others: map[string][]swarmnet.PartFailure{"n2": {ports}, "n3": nil}})
 	if len(got) != 2 || !AnyWrong(got[:1]) || !AnyWrong(got[1:]) ||
-		got[0].Found != "published ports are not, or not all, in force: table inet t: operation not permitted" || !strings.HasPrefix(got[1].Found, "node n2 reports: published ports: ") {
+		got[0].Found != "published ports are not fully applied: table inet t: operation not permitted" || !strings.HasPrefix(got[1].Found, "node n2 reports: published ports: ") {
 		t.Errorf("got %+v", got)
 	}
 }

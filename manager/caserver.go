@@ -46,7 +46,7 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 	cluster, _ := s.m.View().Cluster()
 	role, ok := ca.RoleOf(cluster, token)
 	if !ok {
-		return nil, status.Error(codes.PermissionDenied, "the join token is not valid: it was rotated, or mistyped; `swarmnet cluster join-token` on a manager prints the one in force")
+		return nil, status.Error(codes.PermissionDenied, "the join token is not valid: it was rotated, or mistyped; `swarmnet cluster join-token` on a manager prints the current one")
 	}
 	if role == swarmnet.RoleManager {
 		if err := s.m.checkLevel(req.GetFeatureLevel(), cmp.Or(req.GetHostname(), string(id))); err != nil {

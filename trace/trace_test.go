@@ -185,7 +185,7 @@ func TestTraceSteps(t *testing.T) {
 		{"a wrong entry", "box", "10.0.1.4", func(_ *Input, f *fake) { f.wrong = true }, "from endpoint node vtep!", "leads to 192.0.2.99"},
 		{"nobody listens", "box", "10.0.1.4:81", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.4": ErrRefused} }, "from endpoint node vtep probe!", "nothing listens on port 81"},
 		{"packets are lost", "box", "10.0.1.4:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.4": ErrSilent} }, "from endpoint node vtep probe!", "something on the way drops packets"},
-		{"no balancing", "box", "web:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.2": ErrSilent} }, "from name vip endpoint node probe endpoint node vtep probe probe!", "the balancing in the sandbox is not in force"},
+		{"no balancing", "box", "web:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.2": ErrSilent} }, "from name vip endpoint node probe endpoint node vtep probe probe!", "the balancing rules of the sandbox are not applied"},
 		{"no way out", "db.1", "198.51.100.7:443", nil, "from route!", "they are internal"},
 		{"a port that nobody publishes", "box", ":8081", nil, "from port!", "nothing publishes it; published are 8080/tcp"},
 		{"the probe is not possible", "box", "10.0.1.3:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.3": errors.New("no namespace")} }, "from endpoint node probe!", "no namespace"},

@@ -178,11 +178,11 @@ func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) {
 func notApplied(f swarmnet.PartFailure) string {
 	switch f.Part {
 	case swarmnet.PartPorts:
-		return "its published ports are not, or not all, in force: " + f.Why
+		return "its published ports are not fully applied: " + f.Why
 	case swarmnet.PartNetworks:
-		return "networks are not, or not all, in force: " + f.Why
+		return "networks are not fully applied: " + f.Why
 	}
-	return f.Part + " is not in force: " + f.Why
+	return f.Part + " is not applied: " + f.Why
 }
 
 // needs reports whether the service is affected if a node cannot apply part. Published ports matter if the service has
