@@ -2,6 +2,7 @@ package nl
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -35,9 +36,13 @@ func OpenGeneric(path string, family uint16, most int) (*Generic, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.most = min(most, len(r.buf))
+	r.most = min(max(most, leastRead(os.Getpagesize())), len(r.buf))
 	return &Generic{r: r, family: family}, nil
 }
+
+// leastRead returns the smallest size of a read that loses nothing of a dump. However little the reader asks for, the
+// kernel fills datagrams of up to one page or 8 KiB, whichever is less (NLMSG_GOODSIZE in linux/netlink.h).
+func leastRead(page int) int { return min(page, 8<<10) }
 
 // Close closes the socket.
 func (g *Generic) Close() error { return g.r.close() }
