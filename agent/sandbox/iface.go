@@ -117,7 +117,7 @@ func (w *wiring) ensurePort(i Interface, port, bridge nl.Link) error {
 			return err
 		}
 	}
-	if err := w.fabric.EnsurePort(port.Index, nl.Port{Isolated: i.Isolated, Locked: true}); err != nil {
+	if err := w.fabric.EnsurePort(port.Index, nl.Port{Isolated: i.Isolated, Locked: true}, i.MAC); err != nil {
 		return err
 	}
 	if port.Up {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
 )
 
 // Port contains the settings of a bridge port (bridge(8), `bridge link set`).
@@ -15,7 +17,7 @@ type Port struct {
 	// Isolated prevents frames between this port and other isolated ports.
 	Isolated bool
 	// Locked drops frames whose source address has no entry for this port, so that nobody can send with the address
-	// of another. Older kernels ignore it.
+	// of another. Kernels before 5.18 ignore it: see EnsurePort.
 	Locked bool
 }
 
@@ -44,14 +46,14 @@ func (c *Conn) SetPort(index int, p Port) error {
 	msg[unix.NLMSG_HDRLEN] = unix.AF_BRIDGE
 	binary.NativeEndian.PutUint32(msg[unix.NLMSG_HDRLEN+4:], uint32(index))
 	msg = appendAttr(msg, unix.IFLA_PROTINFO|unix.NLA_F_NESTED, info)
-	return c.setLink(index, func() error { return c.request(msg, unix.RTM_SETLINK) }, "type bridge_slave %s", p)
+	return c.setLink(index, func() error { return c.request(msg, unix.RTM_SETLINK, 0) }, "type bridge_slave %s", p)
 }
 
 // request sends one message and reads its acknowledgement. It fills in the message header.
-func (c *Conn) request(msg []byte, typ uint16) error {
+func (c *Conn) request(msg []byte, typ, flags uint16) error {
 	seq := c.seq
 	c.seq++
-	putHeader(msg, typ, unix.NLM_F_REQUEST|unix.NLM_F_ACK, seq)
+	putHeader(msg, typ, unix.NLM_F_REQUEST|unix.NLM_F_ACK|flags, seq)
 	if err := c.sendRaw(msg); err != nil {
 		return fmt.Errorf("cannot ask rtnetlink: %w", err)
 	}
@@ -98,14 +100,18 @@ func (c *Conn) Port(index int) (Port, error) {
 	return p, err
 }
 
-// EnsurePort calls SetPort if a setting differs from want. It ignores settings that the kernel does not support.
-func (c *Conn) EnsurePort(index int, want Port) error {
+// EnsurePort calls SetPort if a setting differs from want. If the port must be locked and the kernel cannot do that,
+// the port gets a filter that accepts only frames from source.
+func (c *Conn) EnsurePort(index int, want Port, source swarmnet.MAC) error {
 	have, locks, err := c.port(index)
 	if err != nil {
 		return err
 	}
-	if !locks {
-		have.Locked = want.Locked
+	if want.Locked && !locks {
+		if err := c.EnsureSourceFilter(index, source); err != nil {
+			return fmt.Errorf("this kernel has no locked bridge ports (Linux 5.18), and %w", err)
+		}
+		have.Locked = true
 	}
 	if have == want {
 		return nil
