@@ -17,10 +17,9 @@ import (
 
 // memberlistConfig returns the configuration of memberlist, including its failure detection. Each member sends a
 // probe every 500 ms, and the suspicion timeout is 3 probe intervals (1.5 s, or twice that without a confirmation).
-// So in a small cluster, all nodes notice a power failure within 2.5 to 3 s. Until then, a suspected node can refute,
-// over UDP or TCP, directly or through four others. With six busy processes per core, there was no false alarm. If a
-// member itself is too slow for its probes, it notices this (awareness) and waits up to four times as long for
-// others.
+// memberlist waits for SuspicionMult-2 confirmations, so a lower value would trust a single member. Until the timeout,
+// a suspected node can refute, over UDP or TCP, directly or through four others. If a member itself is too slow for its
+// probes, it notices this (awareness) and waits up to four times as long for others.
 func (m *Member) memberlistConfig() *memberlist.Config {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -34,7 +33,7 @@ func (m *Member) memberlistConfig() *memberlist.Config {
 	c.Keyring = m.keyring
 
 	c.ProbeInterval, c.ProbeTimeout, c.IndirectChecks = 500*time.Millisecond, 200*time.Millisecond, 4
-	c.SuspicionMult, c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 2, 2, 4
+	c.SuspicionMult, c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 3, 2, 4
 	c.GossipInterval, c.GossipNodes, c.GossipToTheDeadTime = 200*time.Millisecond, 4, time.Minute
 	c.PushPullInterval = 15 * time.Second
 	c.TCPTimeout = 2 * time.Second
