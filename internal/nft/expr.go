@@ -249,6 +249,4 @@ func SetCTMark(value uint32) Part {
 }
 
 // ClearMark is `meta mark set 0`.
-func ClearMark() Part {
-	return part(&expr.Immediate{Register: reg0, Data: native(0)}, &expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: reg0})
-}
+func ClearMark() Part { return SetMark(0) }

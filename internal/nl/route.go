@@ -171,7 +171,10 @@ type Rule struct {
 	Priority   int
 	Mark, Mask uint32
 	From       netip.Prefix // zero: any source
+	To         netip.Prefix // zero: any destination
 	Table      int
+	// MinBits makes the rule ignore routes with a shorter prefix. It is suppress_prefixlength plus one.
+	MinBits int
 }
 
 // String returns the rule in the syntax of ip-rule(8).
@@ -185,6 +188,21 @@ func (r Rule) String() string {
 
 // Rules returns our rules of both families.
 func (c *Conn) Rules() ([]Rule, error) {
+	return c.rules(func(r netlink.Rule) bool { return r.Protocol == RouteProtocol })
+}
+
+// SourceRules returns the rules of other programs that select a table for the host's own packets by their source
+// address. It leaves out rules with conditions that Rule cannot express.
+func (c *Conn) SourceRules() ([]Rule, error) {
+	return c.rules(func(r netlink.Rule) bool {
+		more := r.Invert || r.Mask != nil || r.OifName != "" || r.IifName != "" && r.IifName != "lo" ||
+			r.Tos != 0 || r.IPProto != 0 || r.Sport != nil || r.Dport != nil || r.UIDRange != nil ||
+			r.SuppressPrefixlen >= 0 && r.Table > unix.RT_TABLE_LOCAL // the library cannot write this
+		return r.Protocol != RouteProtocol && r.Src != nil && r.Table > 0 && !more
+	})
+}
+
+func (c *Conn) rules(keep func(netlink.Rule) bool) ([]Rule, error) {
 	// The library sends a struct ifinfomsg, which is longer than struct fib_rule_hdr. Strict checking refuses that
 	// (EINVAL).
 	_ = c.h.SetStrictCheck(false)
@@ -197,7 +215,7 @@ func (c *Conn) Rules() ([]Rule, error) {
 				return nil, err
 			}
 			for _, r := range list {
-				if r.Protocol != RouteProtocol {
+				if !keep(r) || r.Family != family { // a kernel without IPv6 returns the rules of all families
 					continue
 				}
 				rule := Rule{V6: family == netlink.FAMILY_V6, Priority: r.Priority, Mark: r.Mark, Table: r.Table}
@@ -207,6 +225,10 @@ func (c *Conn) Rules() ([]Rule, error) {
 				if p, ok := fromIPNet(r.Src); ok {
 					rule.From = p
 				}
+				if p, ok := fromIPNet(r.Dst); ok {
+					rule.To = p
+				}
+				rule.MinBits = r.SuppressPrefixlen + 1 // -1 means none
 				out = append(out, rule)
 			}
 		}
@@ -227,6 +249,10 @@ func toRule(r Rule) *netlink.Rule {
 	if r.From.IsValid() {
 		out.Src = toIPNet(r.From)
 	}
+	if r.To.IsValid() {
+		out.Dst = toIPNet(r.To)
+	}
+	out.SuppressPrefixlen = r.MinBits - 1
 	return out
 }
 

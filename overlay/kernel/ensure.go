@@ -16,8 +16,9 @@ import (
 const hostMark = "swarmnet fabric"
 
 // ensure creates the namespace, the link between it and the host, and the rules of both, if they are missing. there
-// is false if the pass is dry and there is no namespace. Then all networks are missing.
-func (f *Fabric) ensure(ctx context.Context, d overlay.Desired) (there bool, err error) {
+// is false if the pass is dry and there is no namespace. Then all networks are missing. If full is set, it also
+// reads the host's routing rules and limits.
+func (f *Fabric) ensure(ctx context.Context, d overlay.Desired, full bool) (there bool, err error) {
 	p := plan.From(ctx)
 	if there, err = f.ensureNamespace(p); err != nil || !there {
 		for _, o := range d.Objects() {
@@ -33,7 +34,16 @@ func (f *Fabric) ensure(ctx context.Context, d overlay.Desired) (there bool, err
 	for _, step := range []func() error{
 		c.ensureUplink,
 		func() error { return ensureSysctls(c, d) },
-		func() error { return f.ensureTable(ctx, c.host.NS(), &f.hostMemo, hostTable(f.cfg.Uplink, d)) },
+		func() error {
+			if !full {
+				return nil
+			}
+			f.raiseNeighbourLimits(c)
+			return f.followSourceRules(c)
+		},
+		func() error {
+			return f.ensureTable(ctx, c.host.NS(), &f.hostMemo, hostTable(f.cfg.Uplink, d, f.sources...))
+		},
 		func() error { return f.ensureTable(ctx, c.fabric.NS(), &f.fabricMemo, fabricTable(d, c.uplinkIndex)) },
 	} {
 		if err := step(); err != nil {

@@ -71,6 +71,9 @@ type Fabric struct {
 	applied *overlay.Desired // the state that was applied last; nil: the networks must be read
 
 	hostMemo, fabricMemo nft.Memo // caches of the tables
+
+	sources      []netip.Prefix // of the host's routing rules, when last read
+	limitsRaised bool           // the limits of the neighbour tables have been checked
 }
 
 // Looked returns the time when the networks were last read. If the pass had no error, the kernel's state was correct
@@ -123,7 +126,7 @@ func (f *Fabric) Reconcile(ctx context.Context, d overlay.Desired) ([]overlay.Op
 		upToDate = ok
 	}
 	if upToDate {
-		there, err := f.ensure(ctx, d)
+		there, err := f.ensure(ctx, d, false)
 		if err == nil && there {
 			f.applied = &d
 		}
@@ -167,7 +170,7 @@ func (c *conns) perform(d overlay.Desired, have []overlay.Object, ops []overlay.
 // look reads the current state and applies the differences to d.
 func (f *Fabric) look(ctx context.Context, d overlay.Desired) ([]overlay.Op, error) {
 	began := time.Now()
-	if there, err := f.ensure(ctx, d); err != nil || !there {
+	if there, err := f.ensure(ctx, d, true); err != nil || !there {
 		return nil, wrap(err)
 	}
 	c, err := f.open(ctx)
@@ -224,7 +227,8 @@ func (f *Fabric) Remove(context.Context) error {
 	}
 	defer host.Close()
 	defer f.forgetNamespace()
-	return errors.Join(f.clear(), host.DelLink(HostLink), netns.Delete(f.cfg.NetnsDir, FabricName), removeTable(host.NS()))
+	return errors.Join(f.clear(), host.DelLink(HostLink), netns.Delete(f.cfg.NetnsDir, FabricName),
+		removeTable(host.NS()), ensureRules(host, nil))
 }
 
 func wrap(err error) error {

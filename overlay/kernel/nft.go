@@ -52,8 +52,8 @@ func masquerade(chosen ...nft.Part) (out []nft.Rule) {
 //	forward: ct state != new accept
 //	         oifname swarmnet0 ip daddr 172.18.0.0/24 drop
 //
-// All forwarded packets pass this chain, so it only exists if there are such networks.
-func hostTable(up Uplink, d overlay.Desired) nft.Table {
+// All forwarded packets pass this chain, so it only exists if there are such networks. For sources, see sourceChains.
+func hostTable(up Uplink, d overlay.Desired, sources ...netip.Prefix) nft.Table {
 	forward, post := chains()
 	for _, p := range []netip.Prefix{up.Fabric4, up.Fabric6} {
 		if p.IsValid() {
@@ -68,7 +68,7 @@ func hostTable(up Uplink, d overlay.Desired) nft.Table {
 			}
 		}
 	}
-	t := nft.Table{Family: nft.INet, Name: tableName, Chains: []nft.Chain{post}}
+	t := nft.Table{Family: nft.INet, Name: tableName, Chains: append([]nft.Chain{post}, sourceChains(up, sources)...)}
 	if len(forward.Rules) > 0 {
 		forward.Rules = slices.Insert(forward.Rules, 0, rule(nft.CTNotNew(), nft.Accept()))
 		t.Chains = append(t.Chains, forward)

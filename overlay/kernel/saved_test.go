@@ -26,8 +26,12 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		{VNI: 4098, Addrs: []netip.Prefix{prefix("10.0.2.1/24")}, Routed: true},
 	}}
 	for name, tables := range map[string]func(uplink int) nft.Table{
-		"host without networks":   func(int) nft.Table { return hostTable(up, overlay.Desired{}) },
-		"host":                    func(int) nft.Table { return hostTable(up, networks) },
+		"host without networks": func(int) nft.Table { return hostTable(up, overlay.Desired{}) },
+		"host":                  func(int) nft.Table { return hostTable(up, networks) },
+		"host with uplinks": func(int) nft.Table {
+			p := netip.MustParsePrefix
+			return hostTable(up, networks, p("2001:db8::/64"), p("192.0.2.1/32"), p("198.51.100.0/25"))
+		},
 		"fabric without networks": func(uplink int) nft.Table { return fabricTable(overlay.Desired{}, uplink) },
 		"fabric":                  func(uplink int) nft.Table { return fabricTable(networks, uplink) },
 	} {
