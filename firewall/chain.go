@@ -35,6 +35,8 @@ type Rule struct {
 	Action Action
 	To     string // target chain of Jump
 	Ours   bool   // the daemon added it
+	// Expanded is set if the rule has a set. To is then no real chain, but has a rule for each element.
+	Expanded bool
 }
 
 // Chain is a base chain. It includes the other chains of its table by name.

@@ -17,10 +17,12 @@ const (
 
 // Maker returns the tool that manages the chain. It recognises the tool by the names of the chains.
 func (c Chain) Maker() Maker {
-	_, ufw := c.Others["ufw-user-input"]
-	_, routes := c.Others["ufw-user-forward"]
+	ufw := false
+	for name := range c.Others {
+		ufw = ufw || strings.HasPrefix(name, "ufw-") || strings.HasPrefix(name, "ufw6-")
+	}
 	switch {
-	case ufw || routes:
+	case ufw:
 		return UFW
 	case c.Table == "firewalld":
 		return Firewalld
@@ -85,10 +87,20 @@ func (p Port) Packet(iif string) Packet {
 }
 
 // LetIn returns commands that make the chain accept packets to the ports.
-func (c Chain) LetIn(ports []Port) string {
+func (c Chain) LetIn(ports []Port) string { return c.let(ports, "ufw allow") }
+
+// LetOut is like LetIn, for a chain of outgoing packets.
+func (c Chain) LetOut(ports []Port) string {
+	if c.Maker() == Firewalld {
+		return "add the ports to the policy with the ingress zone HOST: see `firewall-cmd --list-all-policies`"
+	}
+	return c.let(ports, "ufw allow out")
+}
+
+func (c Chain) let(ports []Port, allow string) string {
 	var ufw, firewalld, iptables, nft []string
 	for _, p := range ports {
-		ufw = append(ufw, fmt.Sprintf("ufw allow %d/%s", p.Number, p.Protocol))
+		ufw = append(ufw, fmt.Sprintf("%s %d/%s", allow, p.Number, p.Protocol))
 		firewalld = append(firewalld, fmt.Sprintf("--add-port=%d/%s", p.Number, p.Protocol))
 		iptables = append(iptables, fmt.Sprintf("-p %s --dport %d", p.Protocol, p.Number))
 		nft = append(nft, fmt.Sprintf("%s dport %d accept", p.Protocol, p.Number))

@@ -129,10 +129,15 @@ func TestKernelRulesWithSets(t *testing.T) {
 	host := kerneltest.NewNamespace(t)
 	sh(t, host, `nft -f - <<'END'
 table inet own {
+	chain lan {
+		tcp dport vmap { 5000 : accept, 5001 : drop }
+	}
 	chain in {
 		type filter hook input priority 0; policy drop;
 		ct state { established, related } accept
 		iif lo accept
+		iifname { "wg0", "wg1" } accept
+		iifname vmap { "eth0" : jump lan, "eth1" : accept }
 		meta l4proto { icmp, ipv6-icmp } accept
 		tcp dport { 22, 4747 } accept
 		tcp dport { 2377 } accept
@@ -150,7 +155,12 @@ END`)
 	if err != nil || len(chains) != 1 {
 		t.Fatalf("%v: %v", chains, err)
 	}
+	cause, certain := chains[0].Blame(firewall.Packet{IIF: "eth0", Proto: 6, Port: 5001})
+	if cause != "rule 1 of chain lan of table inet own" || !certain {
+		t.Errorf("5001/tcp is dropped by %q, certain: %v", cause, certain)
+	}
 	for p, shut := range map[firewall.Port]bool{
+		{Number: 5000, Protocol: "tcp"}: false,
 		{Number: 4747, Protocol: "tcp"}: false, {Number: 7946, Protocol: "udp"}: false, {Number: 7950, Protocol: "udp"}: false,
 		{Number: 443, Protocol: "udp"}: false, {Number: 4789, Protocol: "udp"}: true, {Number: 7946, Protocol: "tcp"}: true,
 		{Number: 7951, Protocol: "udp"}: true, {Number: 2377, Protocol: "tcp"}: false, {Number: 2378, Protocol: "tcp"}: true,

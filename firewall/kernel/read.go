@@ -17,6 +17,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/nl"
 )
 
 // ourTables is the prefix of our tables' names.
@@ -29,9 +30,10 @@ var families = map[nftables.TableFamily]string{
 // Hook is a netfilter hook.
 type Hook = *nftables.ChainHook
 
-// Input is the hook for packets to the host, and Forward the one for forwarded packets.
+// Input is the hook for packets to the host, Output for its own, and Forward for forwarded ones.
 var (
 	Input   Hook = nftables.ChainHookInput
+	Output  Hook = nftables.ChainHookOutput
 	Forward Hook = nftables.ChainHookForward
 )
 
@@ -100,19 +102,22 @@ func (b base) read(conn *nftables.Conn, rules []*nftables.Rule) (firewall.Chain,
 func (b base) follow(conn *nftables.Conn, rules []*nftables.Rule, others map[string][]firewall.Rule) (out []firewall.Rule, err error) {
 	for _, r := range rules {
 		one := read(r.Exprs)
-		if _, known := others[one.To]; one.To != "" && !known {
-			others[one.To] = nil
-			next, err := conn.GetRules(b.chain.Table, &nftables.Chain{Name: one.To, Table: b.chain.Table})
-			if err != nil {
-				return nil, err
-			}
-			if others[one.To], err = b.follow(conn, next, others); err != nil {
-				return nil, err
-			}
-		}
 		each, err := b.withoutSets(conn, r.Exprs)
 		if err != nil {
 			return nil, err
+		}
+		for _, exprs := range each {
+			to := read(exprs).To
+			if _, known := others[to]; to != "" && !known {
+				others[to] = nil
+				next, err := conn.GetRules(b.chain.Table, &nftables.Chain{Name: to, Table: b.chain.Table})
+				if err != nil {
+					return nil, err
+				}
+				if others[to], err = b.follow(conn, next, others); err != nil {
+					return nil, err
+				}
+			}
 		}
 		switch {
 		case len(each) == 1:
@@ -123,7 +128,7 @@ func (b base) follow(conn *nftables.Conn, rules []*nftables.Rule, others map[str
 			for _, exprs := range each {
 				others[to] = append(others[to], read(exprs))
 			}
-			one = firewall.Rule{Action: firewall.Jump, To: to}
+			one = firewall.Rule{Action: firewall.Jump, To: to, Expanded: true}
 		}
 		one.Ours = isOurs(r)
 		out = append(out, one)
@@ -131,8 +136,8 @@ func (b base) follow(conn *nftables.Conn, rules []*nftables.Rule, others map[str
 	return out, nil
 }
 
-// withoutSets splits a rule that matches protocols, ports or connection states with a set, as in `tcp dport { 22, 80-90
-// }`. It returns one rule for each element. It returns other rules unchanged.
+// withoutSets splits a rule that matches interfaces, protocols, ports or connection states with a set or a verdict
+// map. It returns one rule for each element. It returns other rules unchanged.
 func (b base) withoutSets(conn *nftables.Conn, exprs []expr.Any) (out [][]expr.Any, err error) {
 	in := unknown
 	for i, e := range exprs {
@@ -141,15 +146,20 @@ func (b base) withoutSets(conn *nftables.Conn, exprs []expr.Any) (out [][]expr.A
 			in = load(e)
 			continue
 		}
-		if l.Invert || l.IsDestRegSet || in != protocol && in != destPort && in != ctState {
+		verdicts := l.IsDestRegSet && l.DestRegister == unix.NFT_REG_VERDICT
+		name := in == iifName || in == oifName
+		if l.Invert || l.IsDestRegSet && !verdicts || !name && in != protocol && in != destPort && in != ctState {
 			continue
 		}
 		elems, err := conn.GetSetElements(&nftables.Set{Table: b.chain.Table, Name: l.SetName})
 		if err != nil {
 			return nil, fmt.Errorf("set %s: %w", l.SetName, err)
 		}
-		for _, c := range comparisons(elems) {
-			more, err := b.withoutSets(conn, slices.Concat(exprs[:i], []expr.Any{c}, exprs[i+1:]))
+		if name && slices.ContainsFunc(elems, func(e nftables.SetElement) bool { return e.IntervalEnd }) {
+			continue // names with wildcards
+		}
+		for _, c := range comparisons(elems, verdicts) {
+			more, err := b.withoutSets(conn, slices.Concat(exprs[:i], c, exprs[i+1:]))
 			if err != nil {
 				return nil, err
 			}
@@ -161,8 +171,9 @@ func (b base) withoutSets(conn *nftables.Conn, exprs []expr.Any) (out [][]expr.A
 }
 
 // comparisons returns an expression for each element of a set of numbers. In a set with intervals, an interval begins
-// with an element and ends before the next one, which has IntervalEnd.
-func comparisons(elems []nftables.SetElement) (out []expr.Any) {
+// with an element and ends before the next one, which has IntervalEnd. In a verdict map, the element's verdict
+// follows the expression.
+func comparisons(elems []nftables.SetElement, verdicts bool) (out [][]expr.Any) {
 	slices.SortFunc(elems, func(a, b nftables.SetElement) int {
 		if c := bytes.Compare(a.Key, b.Key); c != 0 || a.IntervalEnd == b.IntervalEnd {
 			return c
@@ -175,14 +186,32 @@ func comparisons(elems []nftables.SetElement) (out []expr.Any) {
 	for i, e := range elems {
 		switch {
 		case e.IntervalEnd:
+			continue
 		case i+1 < len(elems) && elems[i+1].IntervalEnd && len(e.Key) == 2:
 			last := binary.BigEndian.AppendUint16(nil, binary.BigEndian.Uint16(elems[i+1].Key)-1)
-			out = append(out, &expr.Range{Op: expr.CmpOpEq, FromData: e.Key, ToData: last})
+			out = append(out, []expr.Any{&expr.Range{Op: expr.CmpOpEq, FromData: e.Key, ToData: last}})
 		default:
-			out = append(out, &expr.Cmp{Op: expr.CmpOpEq, Data: e.Key})
+			out = append(out, []expr.Any{&expr.Cmp{Op: expr.CmpOpEq, Data: e.Key}})
+		}
+		if verdicts {
+			out[len(out)-1] = append(out[len(out)-1], elementVerdict(e))
 		}
 	}
 	return out
+}
+
+// elementVerdict returns the verdict of an element of a map, which the library leaves undecoded.
+func elementVerdict(e nftables.SetElement) *expr.Verdict {
+	v := &expr.Verdict{Kind: expr.VerdictContinue}
+	nl.EachAttr(e.Val, func(typ uint16, data []byte) {
+		switch {
+		case typ == unix.NFTA_VERDICT_CODE && len(data) == 4:
+			v.Kind = expr.VerdictKind(int32(binary.BigEndian.Uint32(data)))
+		case typ == unix.NFTA_VERDICT_CHAIN:
+			v.Chain = unix.ByteSliceToString(data)
+		}
+	})
+	return v
 }
 
 // loaded identifies the content of the register for the next comparison.

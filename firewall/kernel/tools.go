@@ -54,7 +54,8 @@ func AllChains(ctx context.Context, ns *netns.Handle, hook Hook) ([]firewall.Cha
 	errs := []error{err}
 	for _, v6 := range []bool{false, true} {
 		if usesLegacy(ns, v6) {
-			c, err := legacyChain(ctx, ns, v6, map[Hook]string{Input: "INPUT", Forward: "FORWARD"}[hook])
+			name := map[Hook]string{Input: "INPUT", Output: "OUTPUT", Forward: "FORWARD"}[hook]
+			c, err := legacyChain(ctx, ns, v6, name)
 			out, errs = append(out, c), append(errs, err)
 		}
 	}
