@@ -20,6 +20,9 @@ const (
 // PartManager is the part of a PartFailure that reports a manager that does not work.
 const PartManager = "manager"
 
+// PartGossip is the part of a PartFailure that reports a node whose gossip does not reach most other nodes.
+const PartGossip = "gossip"
+
 // PartSandbox returns the part for one sandbox.
 func PartSandbox(name string) string { return "sandbox " + name }
 

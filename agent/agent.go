@@ -59,6 +59,7 @@ type Agent struct {
 	lookAgain               atomic.Bool   // plan must read the state of the host, too
 	drifts                  drifts
 	swept                   sync.Once // runs once on an idle node
+	cutOff                  cutOffNodes
 	failing                 failures
 	managerErr              atomic.Pointer[error]  // why the manager on this node does not work
 	orphans                 orphans                // used only by plan
@@ -128,6 +129,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		cfg: cfg, parts: p, key: key,
 		wake:    make(chan struct{}, 1),
 		orphans: orphans{},
+		cutOff:  cutOffNodes{wake: make(chan struct{}, 1), since: map[swarmnet.NodeID]time.Time{}},
 	}
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
@@ -135,7 +137,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
-		Node: cfg.NodeID, Removed: cfg.OnRemoved,
+		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe,
 	})
 	a.planned = a.session.Read().Set // the last one of the previous daemon
 	a.fabric = reconcile.New(reconcile.Config[overlay.Desired]{
@@ -163,6 +165,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.inCluster() {
 		g.Go(func() error { return a.session.Run(ctx) })
 		g.Go(func() error { return a.probePaths(ctx) })
+		g.Go(func() error { return a.probeDisputed(ctx) })
 	}
 	g.Go(func() error { return a.parts.gossip.Run(ctx) })
 	g.Go(func() error { return a.parts.resolver.Run(ctx) })
@@ -257,7 +260,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	if mtu == 0 {
 		return due // the next resync tries again
 	}
-	set, view := local.Merge(a.withGivenUp(r.Set), own), a.parts.gossip.View()
+	set, view := local.Merge(a.withGivenUp(r.Set), own), a.gossipView(r.Set)
 	reading := a.readings.Next(set, view)
 	want := a.planner.Compute(reading, desired.Local{UnderlayMTU: mtu, PathMTU: int(a.pathMTU.Load()), Stacks: own.Stacks})
 	fabric := a.fabric.Set(want.Overlay)

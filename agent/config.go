@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/overlay/kernel"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // Config of an Agent.
@@ -54,6 +55,8 @@ type Config struct {
 	// OnRemoved is called each time that the managers report that they have removed this node. It is also called if
 	// another machine uses the node's identity; by is then the address of that machine. It must not block.
 	OnRemoved func(by string)
+	// Probe sends packets to another node that has asked for that. It may be nil.
+	Probe func(context.Context, *pb.ProbeRequest) (*pb.ProbeAnswer, error)
 
 	resync time.Duration // default resyncEvery
 	// Local has the node's own networks and sandboxes, or is nil. They outlive the agent and the node's membership.

@@ -28,7 +28,11 @@ func (a *Agent) Diff(ctx context.Context) (swarmnet.NodeDiff, error) {
 	d.part(ctx, swarmnet.PartPorts, a.mesh.Diff)
 	d.part(ctx, swarmnet.PartFirewall, a.firewall.Diff)
 	a.diffSandboxes(ctx, &d, r.Live)
-	d.Failures = a.Failures()
+	for _, f := range a.Failures() {
+		if f.Part != swarmnet.PartGossip { // it is no matter of the kernel
+			d.Failures = append(d.Failures, f)
+		}
+	}
 	return d.NodeDiff, ctx.Err()
 }
 

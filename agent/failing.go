@@ -73,7 +73,7 @@ func (a *Agent) ManagerFailed(err error) {
 
 // reportFailures sends the current failures to the managers.
 func (a *Agent) reportFailures() {
-	var now []swarmnet.PartFailure
+	now := a.gossipFailure()
 	add := func(part string, st reconcile.Status) {
 		if st.Err != nil {
 			now = append(now, swarmnet.PartFailure{Part: part, Why: oneLine(st.Err)})

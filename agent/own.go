@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"net/netip"
 	"os"
 	"sync"
 	"time"
@@ -114,5 +116,6 @@ func (noGossip) Configure(member.Settings) error { return nil }
 func (noGossip) SetEndpoint(swarmnet.NetworkID, swarmnet.EndpointID, gossip.EndpointState) {
 }
 func (noGossip) DeleteEndpoint(swarmnet.NetworkID, swarmnet.EndpointID) {}
+func (noGossip) Ping(swarmnet.NodeID, netip.AddrPort) error             { return errors.ErrUnsupported }
 func (noGossip) View() gossip.View                                      { return gossip.View{} }
 func (noGossip) Changed() <-chan struct{}                               { return nil }

@@ -82,6 +82,7 @@ type gossiper interface {
 	Run(ctx context.Context) error
 	Configure(s member.Settings) error
 	View() gossip.View
+	Ping(swarmnet.NodeID, netip.AddrPort) error
 	Changed() <-chan struct{}
 }
 

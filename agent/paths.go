@@ -22,6 +22,8 @@ const (
 // paths measures the path MTU to other nodes. See pathmtu/kernel.
 type paths interface {
 	Search(ctx context.Context, net pathNet, to pathmtu.Peer, last int) (size int, err error)
+	// Echo returns nil if the data path to a node works.
+	Echo(ctx context.Context, set swarmnet.AssignmentSet, to swarmnet.Node) error
 }
 
 // pathNet has the parameters that all paths from this node share.
@@ -145,4 +147,17 @@ type kernelPaths struct{ fabric string }
 func (k kernelPaths) Search(ctx context.Context, net pathNet, to pathmtu.Peer, last int) (int, error) {
 	_, size, err := pathkernel.Prober{Fabric: k.fabric, Self: net.self, Port: net.port, VNI: net.vni}.Search(ctx, to, last)
 	return size, err
+}
+
+// Echo tests the data path to a node. Without an ingress network, it can only test whether the node's host answers.
+func (k kernelPaths) Echo(ctx context.Context, set swarmnet.AssignmentSet, to swarmnet.Node) error {
+	net, ok := pathNetOf(set)
+	peer, has := pathmtu.PeerOf(to)
+	switch {
+	case ok && has:
+		return pathkernel.Prober{Fabric: k.fabric, Self: net.self, Port: net.port, VNI: net.vni}.Echo(ctx, peer)
+	case peer.VTEP.IsValid():
+		return pathkernel.Ping(ctx, "", peer.VTEP)
+	}
+	return pathmtu.ErrSilent
 }

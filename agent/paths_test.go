@@ -106,3 +106,11 @@ func TestPathsAreBelievedTwice(t *testing.T) {
 		t.Errorf("after a look that a second one did not bear out: %d", got)
 	}
 }
+
+func (fakeGossip) Ping(swarmnet.NodeID, netip.AddrPort) error { return nil }
+
+func (*narrow) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
+
+func (*fickle) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
+
+func (wide) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }

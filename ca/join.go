@@ -28,9 +28,13 @@ type Joined struct {
 	Managers []string // API addresses of the managers
 }
 
+// Precondition returns an error if this host cannot use a cluster's data path. It runs before the node is added.
+type Precondition func(port uint16, ingress swarmnet.VNI) error
+
 // Join joins the cluster of the token. It tries the managers at remotes (HOST:PORT) until one accepts the node. The
 // identity is not on disk yet; see Identity.Save. An error is one line with the remedy.
-func Join(ctx context.Context, remotes []string, token, hostname string, a swarmnet.Availability) (Joined, error) {
+func Join(ctx context.Context, remotes []string, token, hostname string, a swarmnet.Availability,
+	conditions ...Precondition) (Joined, error) {
 	t, err := ParseToken(token)
 	if err != nil {
 		return Joined{}, err
@@ -49,7 +53,7 @@ func Join(ctx context.Context, remotes []string, token, hostname string, a swarm
 	req := &pb.JoinRequest{Token: t.String(), Csr: csr, Hostname: hostname, Availability: wire.AvailabilityToProto(a), FeatureLevel: version.FeatureLevel}
 	var first error
 	for _, remote := range remotes {
-		j, err := joinThrough(ctx, remote, t, key, req)
+		j, err := joinThrough(ctx, remote, t, key, req, conditions)
 		if err == nil {
 			return j, nil
 		}
@@ -63,7 +67,8 @@ func Join(ctx context.Context, remotes []string, token, hostname string, a swarm
 	return Joined{}, first
 }
 
-func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.PrivateKey, req *pb.JoinRequest) (Joined, error) {
+func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.PrivateKey, req *pb.JoinRequest,
+	conditions []Precondition) (Joined, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -73,12 +78,22 @@ func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.Private
 		refused = err
 		mu.Unlock()
 	}))
-	conn, err := grpc.NewClient("passthrough:///"+remote, grpc.WithTransportCredentials(creds))
+	conn, err := grpc.NewClient("passthrough:///"+remote, grpc.WithTransportCredentials(creds), grpc.WithNoProxy())
 	if err != nil {
 		return Joined{}, err
 	}
 	defer conn.Close()
+	req.Preview = len(conditions) > 0
 	c, err := pb.NewCAClient(conn).Join(ctx, req)
+	if err == nil && len(c.GetCert()) == 0 { // an older manager knows no preview, and has added the node
+		for _, check := range conditions {
+			if err := check(uint16(c.GetDataPathPort()), swarmnet.VNI(c.GetIngressVni())); err != nil {
+				return Joined{}, err
+			}
+		}
+		req.Preview = false
+		c, err = pb.NewCAClient(conn).Join(ctx, req)
+	}
 	if err != nil {
 		mu.Lock()
 		defer mu.Unlock()

@@ -90,6 +90,7 @@ func (id *Identity) DialOptions() []grpc.DialOption { return id.MemberDialOption
 func (id *Identity) MemberDialOptions(spare func(swarmnet.NodeID) bool) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(credentials.NewTLS(id.clientTLS(spare))),
+		grpc.WithNoProxy(), // HTTPS_PROXY is meant for the internet, and nodes must reach each other directly
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second, PermitWithoutStream: true}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
 		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow),

@@ -89,7 +89,7 @@ func (a *app) nodeLsCmd() *cobra.Command {
 		short:   "List the nodes",
 		columns: []column[row]{{"ID", "ID"}, {"HOSTNAME", "Hostname"}, {"STATUS", "Status"}, {"AVAILABILITY", "Availability"}, {"MANAGER STATUS", "ManagerStatus"}, {"VERSION", "Version"}},
 		quiet:   func(r row) string { return r.id() },
-		list:    func(ctx context.Context, _ bool) ([]nodeInfo, error) { return a.nodes(ctx) },
+		list:    func(ctx context.Context, _ bool) ([]nodeInfo, error) { return a.nodesWithWarning(ctx) },
 		row: func(n nodeInfo, noTrunc bool) row {
 			r := row{ID: shortID(n.ID, noTrunc), Hostname: n.Name(), Status: title(n.Status.State.String()), Availability: title(n.Spec.Availability.String()),
 				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.self}

@@ -86,7 +86,7 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 		}
 		r.InitialState(state)
 		target = "swarmnet:///managers"
-		opts = append(opts, grpc.WithResolvers(r), admin.DialOption(),
+		opts = append(opts, grpc.WithResolvers(r), admin.DialOption(), grpc.WithNoProxy(),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}))
 	}
 	conn, err := grpc.NewClient(target, append(opts, c.Options...)...)

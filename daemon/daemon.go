@@ -8,14 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
@@ -99,6 +99,7 @@ type daemon struct {
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex
+	probing     atomic.Int32 // number of running calls of answerProbe
 
 	mu      sync.Mutex
 	member  *member

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net/netip"
 	"path/filepath"
 	"slices"
 
@@ -36,6 +37,8 @@ type RunningFacts struct {
 	Nodes    []swarmnet.Node
 	// FirewallOff is set if the daemon does not change the host's firewall.
 	FirewallOff bool
+
+	agent *agent.Agent // nil outside a cluster
 }
 
 // Doctor looks for problems of this host's networks. It works without a running daemon, because it reads the cluster's
@@ -63,9 +66,13 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	if member {
 		sight.VTEP, sight.Managers = rec.Addresses.VTEP, rec.Managers
 		cert = certificate(filepath.Join(cfg.DataDir, "identity"))
-		if set, err = session.Load(filepath.Join(cfg.DataDir, "agent", "assignments")); err == nil {
-			addClusterData(&sight, set)
+		if running.agent != nil {
+			set = running.agent.Assigned()
+			sight.PingGossip, sight.Ask = running.agent.PingGossip, askForProbes(running.agent)
+		} else if saved, err := session.Load(filepath.Join(cfg.DataDir, "agent", "assignments")); err == nil {
+			set = saved
 		}
+		addClusterData(&sight, set)
 	}
 	sight.IPv6 = sight.IPv6 || running.IPv6
 	f := look.Observe(ctx, sight)
@@ -87,8 +94,9 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 			f.Others[n.Name()] = n.Failures
 		}
 	}
-	if member {
-		f.Ports = nodePorts(cfg, rec, sight.Port)
+	addHostFacts(&f, cfg, rec, sight)
+	if running.agent != nil {
+		f.CutOff = running.agent.CutOff()
 	}
 	if set.Self != "" {
 		if f.Clashes, f.Networks, err = clashes(set, running); err != nil {
@@ -126,12 +134,46 @@ func disks(cfg Config, skipped *[]doctor.Finding) []doctor.Disk {
 	return out
 }
 
-// nodePorts returns the ports on which other nodes reach this one.
-func nodePorts(cfg Config, rec record, vxlan uint16) []firewall.Port {
-	gossip := uint16(cfg.GossipPort)
-	out := []firewall.Port{{Number: vxlan, Protocol: "udp", For: "VXLAN"}, {Number: gossip, Protocol: "tcp", For: "gossip"}, {Number: gossip, Protocol: "udp", For: "gossip"}}
-	if _, port, err := splitHostPort(rec.Addresses.Listen, 0); err == nil && port != 0 {
-		out = append(out, firewall.Port{Number: port, Protocol: "tcp", For: "the cluster's API"})
+// addHostFacts adds the node's ports, and the facts that choose the advice on a host without a cluster or a daemon.
+func addHostFacts(f *doctor.Facts, cfg Config, rec record, sight look.Config) {
+	f.Kernel = kernelRelease()
+	f.DaemonDenied = errors.Is(unix.Access(cfg.SocketPath, unix.W_OK), fs.ErrPermission)
+	f.Fresh = !f.Member && !f.HasFabric
+	f.NoUnit = !hasUnit()
+	at := netip.AddrPortFrom(advertisedHost(rec), uint16(cfg.GossipPort))
+	if f.Daemon != "" { // cfg has only defaults
+		at = cmp.Or(sight.Self.Description.GossipAddr, at)
+	}
+	f.Gossip.Number = at.Port()
+	if f.Daemon == "" || f.Fresh && !f.DaemonDenied { // otherwise the holder may be our daemon
+		if f.Gossip.Holder = look.Holder(at); f.Gossip.Holder != "" {
+			f.Gossip.Free = look.FreePort(at.Port())
+		}
+	}
+	api := cmp.Or(rec.Addresses.Listen, cfg.ListenAddr)
+	if f.Member && sight.Self.Spec.Role != swarmnet.RoleManager {
+		api = ""
+	}
+	f.Ports = nodePorts(sight.Port, at.Port(), api)
+}
+
+// hasUnit reports whether systemd runs and has a unit for the daemon.
+func hasUnit() bool {
+	exists := func(path string) bool { return unix.Access(path, unix.F_OK) == nil }
+	in := func(dir string) bool { return exists(dir + "/systemd/system/swarmnet.service") }
+	return exists("/run/systemd/system") &&
+		slices.ContainsFunc([]string{"/etc", "/lib", "/usr/lib", "/usr/local/lib"}, in)
+}
+
+// nodePorts returns the ports on which other nodes reach this one. api is the address of its manager, or empty.
+func nodePorts(vxlan, gossip uint16, api string) []firewall.Port {
+	out := []firewall.Port{
+		{Number: vxlan, Protocol: "udp", For: doctor.ForVXLAN},
+		{Number: gossip, Protocol: "tcp", For: doctor.ForGossip},
+		{Number: gossip, Protocol: "udp", For: doctor.ForGossip},
+	}
+	if _, port, err := splitHostPort(api, 0); err == nil && port != 0 {
+		out = append(out, firewall.Port{Number: port, Protocol: "tcp", For: doctor.ForAPI})
 	}
 	return out
 }
@@ -192,6 +234,14 @@ func addClusterData(c *look.Config, set swarmnet.AssignmentSet) {
 		}
 		c.IPv6 = c.IPv6 || n.Spec.IPv6
 	}
+	for _, v := range set.Services {
+		for _, p := range v.IngressPorts() {
+			if p.Protocol == swarmnet.TCP && p.Published != 0 {
+				c.Published = append(c.Published, p.Published)
+			}
+		}
+	}
+	slices.Sort(c.Published)
 	for id, n := range set.Nodes {
 		if id != set.Self {
 			c.Nodes = append(c.Nodes, n)
@@ -208,6 +258,9 @@ func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.Doct
 	s.d.mu.Unlock()
 	if a != nil {
 		running.Degraded, running.Failing, running.Refused = a.Degraded(), a.Failures(), a.RefusedQueries()
+		if s.d.current() != nil {
+			running.agent = a
+		}
 	}
 	if m := s.d.current(); m != nil && m.managerError() != nil {
 		running.ManagerErr, running.ManagerCure = m.managerError().Error(), m.managerCure()

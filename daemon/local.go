@@ -53,6 +53,9 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
+	if err := d.checkPorts(addrs, spec.DataPathPort, swarmnet.FirstVNI, adviceForInit); err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
 	now := time.Now()
 	cluster, err := ca.NewCluster(spec, now)
 	if err != nil {
@@ -100,7 +103,8 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	joined, err := ca.Join(ctx, req.GetRemotes(), req.GetToken(), d.cfg.Hostname, availability(req.GetAvailability()))
+	joined, err := ca.Join(ctx, req.GetRemotes(), req.GetToken(), d.cfg.Hostname, availability(req.GetAvailability()),
+		func(port uint16, vni swarmnet.VNI) error { return d.checkPorts(addrs, port, vni, adviceForJoin) })
 	if err != nil {
 		if _, ok := status.FromError(err); ok {
 			return nil, err

@@ -130,6 +130,7 @@ func (m *member) agentConfig() agent.Config {
 		Logger:      m.log,
 		OnSet:       m.observe,
 		OnRemoved:   m.reportRemoval,
+		Probe:       m.d.answerProbe,
 		Local:       m.d.local,
 	}
 }

@@ -237,6 +237,10 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 		return status.Errorf(codes.InvalidArgument, "the backup cannot be used: %v", err)
 	}
 	cluster, _ := copied.Cluster()
+	ingress, _ := copied.IngressNetwork()
+	if err := d.checkPorts(addrs, cluster.Spec.DataPathPort, ingress.VNI, adviceForJoin); err != nil {
+		return status.Error(codes.FailedPrecondition, err.Error())
+	}
 	id, node, err := ca.FirstManager(cluster, d.cfg.Hostname, availability(opts.GetAvailability()), time.Now(), addrs.advertisedHost().String())
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "the backup cannot be used: %v", err)

@@ -19,7 +19,17 @@ func daemon(f Facts) []Finding {
 	if f.Daemon == "" {
 		return one("daemon", OK, "it answers", "")
 	}
-	return one("daemon", Wrong, f.Daemon, "start it: `systemctl start swarmnet`, or `swarmnet daemon`; what runs goes on without it, nothing can be changed")
+	cure := "start it: `systemctl start swarmnet`, or `swarmnet daemon`"
+	switch {
+	case f.DaemonDenied:
+		return one("daemon", Wrong, f.Daemon, "run `sudo swarmnet doctor`")
+	case f.NoUnit:
+		cure = "start it as root: `swarmnet daemon`"
+	}
+	if !f.Fresh {
+		cure += "; workloads go on without it, but nothing can be changed"
+	}
+	return one("daemon", Wrong, f.Daemon, cure)
 }
 
 func removed(f Facts) []Finding {
@@ -70,6 +80,10 @@ func balancer(f Facts) []Finding {
 
 func forwarding(f Facts) []Finding {
 	var out []Finding
+	if f.Fresh && f.Forward != "" {
+		found := "net.ipv4.ip_forward is " + f.Forward + "; the daemon turns forwarding on when a network needs it"
+		return one("forwarding", OK, found, "")
+	}
 	if f.Forward == "0" {
 		out = one("forwarding", Wrong, "net.ipv4.ip_forward is 0: nothing gets from sandboxes to other hosts, nor to published ports",
 			"`sysctl -w net.ipv4.ip_forward=1`; find in /etc/sysctl.d what turns it off")
@@ -109,8 +123,11 @@ func vxlanPort(f Facts) []Finding {
 	case p.Number == 0:
 		return nil
 	case p.Holder != "":
-		return one("vxlan-port", Wrong, fmt.Sprintf("UDP port %d is taken by %s: overlay networks cannot use it", p.Number, p.Holder),
+		return one("vxlan-port", f.wrongOnceUsed(),
+			fmt.Sprintf("UDP port %d is taken by %s: overlay networks cannot use it", p.Number, p.Holder),
 			"stop that program, or make the cluster with another --data-path-port")
+	case p.Shared:
+		return one("vxlan-port", OK, fmt.Sprintf("UDP port %d can be shared with other VXLAN devices", p.Number), "")
 	case p.Ours:
 		return one("vxlan-port", OK, fmt.Sprintf("UDP port %d is ours", p.Number), "")
 	}
@@ -162,6 +179,8 @@ func bridgeNetfilter(f Facts) []Finding {
 	case len(f.FabricNF) > 0:
 		return one("br_netfilter", Wrong, "br_netfilter is on in the fabric ("+strings.Join(f.FabricNF, ", ")+"): packets between sandboxes pass its firewall a second time and may be dropped or rewritten",
 			"see that the daemon runs, which turns it off there; or unload it: `modprobe -r br_netfilter`")
+	case len(f.BridgeNF) > 0 && f.Fresh:
+		return one("br_netfilter", OK, "br_netfilter is on in the host; our bridges get a namespace where it is off", "")
 	case len(f.BridgeNF) > 0 && f.HasFabric:
 		return one("br_netfilter", Note, "br_netfilter is on in the host ("+strings.Join(f.BridgeNF, ", ")+"): bridges of the host pass its firewall; ours do not, they are in the fabric, where it is off",
 			"nothing for our networks; for others, "+off(f.BridgeNF))
@@ -221,10 +240,6 @@ func certificate(f Facts) []Finding {
 
 func managers(f Facts) []Finding {
 	return paths("manager", f.Managers, "see that the manager runs, and that no firewall between drops TCP to that port")
-}
-
-func nodes(f Facts) []Finding {
-	return paths("node", f.Nodes, "see that the node is up, and that no firewall between drops UDP to the data path port")
 }
 
 // pathMTU reports paths on which large packets to another node are lost without an ICMP message. The other node reports

@@ -33,6 +33,13 @@ type Facts struct {
 	Now time.Time
 	// Daemon is the reason why the daemon does not answer. It is empty if the daemon answers.
 	Daemon string
+	// DaemonDenied is set if this user may not open the daemon's socket. NoUnit is set if systemd cannot start a daemon.
+	DaemonDenied, NoUnit bool
+	// Fresh is set if the host has neither a cluster nor a fabric. The daemon has not changed its settings yet.
+	Fresh bool
+	// Kernel is the kernel's release, such as "6.1.0-18-amd64".
+	Kernel     string
+	Neighbours Neighbours
 	// Member is set if the node is in a cluster.
 	Member bool
 	// Removed is the message about the cluster that has removed this node. It is empty if there is none, or if the node
@@ -49,9 +56,14 @@ type Facts struct {
 	IdleTCP time.Duration
 	// HostLink is the host's interface to the fabric.
 	HostLink string
-	// Forwarding are the other firewalls' base chains for forwarded packets, and Incoming those for packets to the
-	// host.
-	Forwarding, Incoming []firewall.Chain
+	// Forwarding are the other firewalls' base chains for forwarded packets, Incoming those for packets to the host,
+	// and Outgoing those for its own.
+	Forwarding, Incoming, Outgoing []firewall.Chain
+	// Egress is the result of sending packets on the way of a sandbox's, to a node that the host itself reaches.
+	Egress Attempt
+	// Gossip is the port of gossip, and CutOff has the names of the nodes that work although no gossip reaches them.
+	Gossip Port
+	CutOff []string
 	// FirewallOff is set if the daemon does not change the host's firewall.
 	FirewallOff bool
 	// Ports are the ports on which other nodes reach this one.
@@ -97,11 +109,13 @@ type Feature struct {
 	Restriction string
 }
 
-// Port is the UDP port of VXLAN traffic.
+// Port is a port that the daemon needs.
 type Port struct {
 	Number uint16
 	Ours   bool   // our own device uses it
 	Holder string // another program that uses it, or empty
+	Shared bool   // VXLAN devices of others use it with other VNIs
+	Free   uint16 // a port that can be used instead
 }
 
 // Device is the device with the data path address.
@@ -138,13 +152,21 @@ type Path struct {
 	// ReportedMTU is the largest packet that the other node can send and receive by its own report, in octets. It is 0 if
 	// there is no report.
 	ReportedMTU int
+	// Out are the probes from this node to the other, and In those from the other node to this one. InErr is the reason
+	// why a request for the latter has failed.
+	Out, In []Probe
+	InErr   string
+	// Blocks are the rules of the other node that may drop the failed probes of Out.
+	Blocks []firewall.Block
 }
 
 // Examine runs all checks in order and returns their findings.
 func Examine(f Facts) []Finding {
 	var out []Finding
 	for _, check := range []func(Facts) []Finding{
-		daemon, removed, manager, features, balancer, forwarding, idleConnections, hostFirewall, nodePorts, vxlanPort, publishedPorts, failing, queries, underlay, subnets, bridgeNetfilter, disks, clock, certificate, managers, nodes, pathMTU,
+		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
+		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
+		subnets, bridgeNetfilter, disks, clock, certificate, managers, nodes, pathMTU,
 	} {
 		out = append(out, check(f)...)
 	}

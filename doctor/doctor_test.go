@@ -114,7 +114,23 @@ func TestEachProblem(t *testing.T) {
 		"node cut off":        {func(f *Facts) { f.Nodes[0].Err = "no answer" }, "node", Wrong, "n2 (192.0.2.2:4789): no answer", "UDP"},
 		"daemon down":         {func(f *Facts) { f.Daemon = "it does not answer" }, "daemon", Wrong, "it does not answer", "systemctl start swarmnet"},
 		"a storm of queries":  {func(f *Facts) { f.Refused = map[string]uint64{"web": 7} }, "resolver", Note, "7 queries of web were refused", "whether its name servers answer"},
-		"not root":            {func(f *Facts) { f.Skipped = []Finding{{Check: "kernel", Found: "needs root"}} }, "kernel", Note, "needs root", ""},
+		"old kernel":          {func(f *Facts) { f.Kernel = "5.4.0-216-generic" }, "kernel", Note, "older than 5.10", "newer"},
+		"no unit":             {func(f *Facts) { f.Daemon, f.NoUnit = "silent", true }, "daemon", Wrong, "silent", "root: `swarmnet daemon`"},
+		"few neighbours": {func(f *Facts) {
+			f.Neighbours = Neighbours{1024, []string{"a=1"}}
+		}, "neighbours", Note, "1024 ARP entries", "`sysctl -w a=1`"},
+		"closed between the hosts": {func(f *Facts) {
+			f.Nodes[0].Out = []Probe{{f.Ports[0], "no answer"}}
+			f.Nodes[0].In = f.Nodes[0].Out
+		}, "node", Wrong, "4789/udp (VXLAN): no answer", "security groups"},
+		"closed outwards": {func(f *Facts) {
+			f.Nodes[0].Out, f.Outgoing = []Probe{{f.Ports[0], "no answer"}}, iptables("OUTPUT", "-A OUTPUT -p udp -j DROP")
+		}, "node", Wrong, "; dropped by rule 1 of chain OUTPUT", "iptables -I OUTPUT -p udp --dport 4789 -j ACCEPT"},
+		"probes pass in spite of the rules": {func(f *Facts) {
+			f.Forwarding, f.Incoming, f.Egress = admins("forward"), admins("input"), Attempt{Node: "n2"}
+			f.Nodes[0].In = []Probe{{Port: f.Ports[0]}, {Port: firewall.Port{For: ForPublished}}}
+		}, "firewall", Note, "probes between the nodes pass", "nft insert"},
+		"not root": {func(f *Facts) { f.Skipped = []Finding{{Check: "kernel", Found: "needs root"}} }, "kernel", Note, "needs root", ""},
 	} {
 		f := healthy()
 		c.break_(&f)

@@ -12,8 +12,8 @@ import (
 func failing(f Facts) []Finding {
 	var out []Finding
 	for _, p := range f.Failing {
-		if p.Part == swarmnet.PartFirewall || p.Part == swarmnet.PartManager { // other checks report them
-			continue
+		if p.Part == swarmnet.PartFirewall || p.Part == swarmnet.PartManager || p.Part == swarmnet.PartGossip {
+			continue // other checks report them
 		}
 		cure := "`swarmnet diff` shows what is missing; the daemon goes on trying, and the reason is in its log, too"
 		found := p.Part + " is not applied: " + p.Why

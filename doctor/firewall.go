@@ -1,7 +1,7 @@
 package doctor
 
 import (
-	"fmt"
+	"cmp"
 	"strings"
 
 	"github.com/swarmnet/swarmnet/firewall"
@@ -20,14 +20,30 @@ func hostFirewall(f Facts) []Finding {
 		if lost == "" {
 			continue
 		}
+		if f.Fresh && !f.FirewallOff && c.Maker() != firewall.Admin {
+			out = append(out, Finding{"firewall", OK, lost + "; the daemon adds an accept when a network needs it", ""})
+			continue
+		}
+		if f.disproved(c) {
+			out = append(out, Finding{"firewall", Note, "probes between the nodes pass, but for other addresses " + lost,
+				c.LetForward(f.HostLink)})
+			continue
+		}
 		why, cure := "its policy is drop and no rule accepts ours", c.LetForward(f.HostLink)
-		if c.Policy != firewall.Drop {
-			why = "a rule of it drops ours"
+		p, in := f.forwarded()
+		if !c.Drops(p) {
+			p = in
+		}
+		if cause, certain := c.Blame(p); certain && strings.HasPrefix(cause, "rule") || c.Policy != firewall.Drop {
+			why = cmp.Or(cause, "a rule of it") + " drops ours"
 		}
 		if f.FirewallOff && c.Maker() != firewall.Admin {
 			cure += "; or start the daemon without `--host-firewall off`, and it sees to that"
 		}
 		out = append(out, Finding{"firewall", Wrong, lost + ": " + why, cure})
+	}
+	if !AnyWrong(out) {
+		out = append(out, failedForwarding(f)...)
 	}
 	if out != nil {
 		return out
@@ -39,35 +55,75 @@ func hostFirewall(f Facts) []Finding {
 	case f.FirewallOff:
 		found += "; the daemon would leave one that does as it is (`--host-firewall off`)"
 	}
+	if f.Egress.passed() {
+		found += "; a probe on the way of a sandbox's packets reaches " + f.Egress.Node
+	}
+	if a := f.ingress(); a.passed() {
+		found += "; " + a.Node + " reaches a published port here"
+	}
 	return one("firewall", OK, found, "")
 }
 
-// nodePorts reports other firewalls' chains that drop packets of other nodes to this one.
-func nodePorts(f Facts) []Finding {
-	var out []Finding
-	for _, c := range f.Incoming {
-		if c.Family == "ip" && f.Underlay.Addr.Is6() || c.Family == "ip6" && f.Underlay.Addr.Is4() {
-			continue
-		}
-		var shut []firewall.Port
-		var names []string
-		for _, p := range f.Ports {
-			if c.Shuts(p.Packet(f.Underlay.Name)) {
-				shut, names = append(shut, p), append(names, p.String())
+// Attempt is the result of a probe of the host's forwarding. The zero value means that there was none.
+type Attempt struct {
+	Node string // the other end
+	Err  string
+}
+
+func (a Attempt) passed() bool { return a.Node != "" && a.Err == "" }
+
+// ingress returns the result of other nodes' connections to a published port here. One success is enough. A failure
+// only counts if all other probes have passed, because the task may be on any node.
+func (f Facts) ingress() (a Attempt) {
+	healthy := true
+	for _, n := range f.Nodes {
+		healthy = healthy && n.Err == "" && len(Failed(n.Out)) == 0
+		for _, p := range n.In {
+			switch {
+			case p.Port.For != ForPublished:
+			case p.Err == "":
+				return Attempt{Node: n.Name}
+			default:
+				a = Attempt{n.Name, p.Port.String() + ": " + p.Err}
 			}
 		}
-		if len(shut) == 0 {
-			continue
-		}
-		verdict := Wrong
-		if len(f.Nodes) == 0 {
-			verdict = Note // until another node joins
-		}
-		out = append(out, Finding{"node-ports", verdict,
-			fmt.Sprintf("chain %s of table %s %s drops what other nodes send to this one: %s", c.Name, c.Family, c.Table, strings.Join(names, ", ")), c.LetIn(shut)})
 	}
-	if out == nil && len(f.Ports) > 0 {
-		return one("node-ports", OK, "no chain of the host drops what other nodes send to this one", "")
+	if !healthy {
+		return Attempt{}
 	}
-	return out
+	return a
+}
+
+// forwarded returns the first packets of a sandbox to another host, and of another host to a published port.
+func (f Facts) forwarded() (out, in firewall.Packet) {
+	return firewall.Packet{IIF: f.HostLink, OIF: f.Underlay.Name},
+		firewall.Packet{IIF: f.Underlay.Name, OIF: f.HostLink, Translated: true}
+}
+
+// disproved reports whether probes have passed in each direction that the rules of a chain seem to close.
+func (f Facts) disproved(c firewall.Chain) bool {
+	out, in := f.forwarded()
+	return c.Filters(f.Underlay.Addr) && (!c.Drops(out) || f.Egress.passed()) && (!c.Drops(in) || f.ingress().passed())
+}
+
+// failedForwarding reports probes that the host has not forwarded, with the rules that may be the cause.
+func failedForwarding(f Facts) (findings []Finding) {
+	add := func(v Verdict, found string, p firewall.Packet) {
+		var blocks []firewall.Block
+		for _, c := range f.Forwarding {
+			if cause, certain := c.Blame(p); cause != "" && c.Filters(f.Underlay.Addr) {
+				blocks = append(blocks, firewall.Block{Cause: cause, Cure: c.LetForward(f.HostLink), Certain: certain})
+			}
+		}
+		findings = append(findings, explained(Finding{"firewall", v, found,
+			"check `nft list ruleset`, `iptables-legacy-save`, `ip rule` and the firewalls between the hosts"}, blocks))
+	}
+	out, in := f.forwarded()
+	if a := f.Egress; a.Err != "" && f.Forward != "0" {
+		add(Wrong, "the host reaches "+a.Node+", but packets on the way of a sandbox's do not: "+a.Err, out)
+	}
+	if a := f.ingress(); a.Err != "" { // a note, because a port may be meant for some clients only
+		add(Note, "a port answers on this host, but not to "+a.Node+": "+a.Err, in)
+	}
+	return findings
 }

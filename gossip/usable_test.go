@@ -48,6 +48,11 @@ func TestUsable(t *testing.T) {
 		{"the membership calls its node dead", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
 			v.Nodes["n2"] = Dead
 		}, "a c"},
+		{"only the gossip is cut off", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
+			v.Nodes["n2"], v.Nodes["n3"] = Dead, Dead
+			v.put("b", "n2", EndpointDraining) // of a sandbox that has been restarted since
+			*v = v.WithCutOff([]swarmnet.NodeID{"n2"})
+		}, "a b"},
 		{"its node has just lost its session", func(set *swarmnet.AssignmentSet, _ *View, _ []swarmnet.PeerEndpoint) {
 			set.Nodes["n2"] = swarmnet.Node{Status: swarmnet.NodeStatus{State: swarmnet.NodeDisconnected}}
 		}, "a c"},

@@ -1,6 +1,10 @@
 package gossip
 
-import "github.com/swarmnet/swarmnet"
+import (
+	"maps"
+
+	"github.com/swarmnet/swarmnet"
+)
 
 // EndpointState is the state that the owner of an endpoint has published.
 type EndpointState uint8
@@ -20,6 +24,9 @@ const (
 	Alive
 	Suspect
 	Dead
+	// CutOff means that no gossip reaches a node, although it is ready for the managers and its data path answers.
+	// memberlist never reports this state: see View.WithCutOff.
+	CutOff
 )
 
 // View is a consistent snapshot of the gossip tables and the membership. It is immutable.
@@ -29,6 +36,20 @@ type View struct {
 	// claims has additional rows for endpoints in Endpoints, from other owners. One of the owners is wrong, or has
 	// not noticed yet that it lost the endpoint. Row selects the right one.
 	claims map[swarmnet.EndpointID][]EndpointRow
+}
+
+// WithCutOff returns the view in which those of the given nodes that are Dead are CutOff.
+func (v View) WithCutOff(nodes []swarmnet.NodeID) View {
+	if len(nodes) == 0 {
+		return v
+	}
+	v.Nodes = maps.Clone(v.Nodes)
+	for _, id := range nodes {
+		if v.Nodes[id] == Dead {
+			v.Nodes[id] = CutOff
+		}
+	}
+	return v
 }
 
 // Row returns the row that owner has published for an endpoint.

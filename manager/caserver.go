@@ -53,6 +53,10 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 			return nil, err
 		}
 	}
+	if req.GetPreview() {
+		ingress, _ := s.m.View().IngressNetwork()
+		return &pb.Certificate{DataPathPort: uint32(cluster.Spec.DataPathPort), IngressVni: uint32(ingress.VNI)}, nil
+	}
 	joining := swarmnet.Node{ID: id, Description: swarmnet.NodeDescription{Hostname: req.GetHostname()}}
 	subject := ca.Subject{Cluster: cluster.ID, Node: id, Kind: ca.KindOf(role)}
 	cert, serial, err := s.sign(cluster, req.GetCsr(), subject, ca.Lifetime(cluster.Spec), time.Time{}, s.m.hosts(joining, callerAddr(ctx))...)

@@ -47,6 +47,8 @@ func (t *tracer) toNode(ep swarmnet.PeerEndpoint) bool {
 		t.unreachableWhy = "node " + n.Name() + " answers no gossip"
 	case n.Status.State == swarmnet.NodeDisconnected:
 		t.unreachableWhy = "node " + n.Name() + " has no session with the managers"
+	case t.in.View.Nodes[ep.Node] == gossip.CutOff:
+		return t.note("node", found, "its data path answers, but gossip with it is cut off: see `swarmnet doctor`")
 	}
 	if t.unreachableWhy != "" {
 		t.unreachableWhy += ": it is down or cut off"

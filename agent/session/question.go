@@ -26,6 +26,10 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		l, err = s.logs(ctx, q.GetLogs())
 		a.What = &pb.Answer_Logs{Logs: l}
 	}
+	if q.GetProbe() != nil && s.cfg.Probe != nil {
+		p, perr := s.cfg.Probe(ctx, q.GetProbe())
+		a.What, err = &pb.Answer_Probe{Probe: p}, perr
+	}
 	if err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}

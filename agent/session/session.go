@@ -36,6 +36,8 @@ type Config struct {
 	Diff func(ctx context.Context) (swarmnet.NodeDiff, error)
 	// Logs passes the output of a task to sink. If it is nil, managers cannot request that.
 	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
+	// Probe sends packets to the ports of another node. If it is nil, that node cannot request this.
+	Probe ProbeFunc
 	// Node is this node. Removed is called each time that the managers report that they have removed it. It is also
 	// called if another machine uses its identity; by is then the address of that machine. It must not block.
 	Node    swarmnet.NodeID

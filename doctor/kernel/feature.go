@@ -44,11 +44,25 @@ func Features() ([]doctor.Feature, error) {
 	try(doctor.Feature{Name: "VXLAN", Cure: "`modprobe vxlan`"}, c.AddVXLAN("probe3", 1500,
 		nl.VXLAN{VNI: 1, Local: netip.AddrFrom4([4]byte{127, 0, 0, 1}), Port: swarmnet.DefaultDataPathPort, Proxy: true}, c.NS()))
 	try(doctor.Feature{Name: "macvlan", Cure: "`modprobe macvlan`", Restriction: "networks of the driver macvlan cannot be used here"}, tryMacvlan(c))
+	try(doctor.Feature{Name: "locking of bridge ports", Cure: "`modprobe -a sch_ingress cls_bpf`, or Linux 5.18"},
+		tryLock(c))
 	try(doctor.Feature{Name: "nftables NAT", Cure: "`modprobe -a nf_tables nft_chain_nat nft_masq nft_fib_inet nft_numgen`"}, tryTable(c.NS(), natTable()))
 	try(doctor.Feature{Name: "nftables for bridges", Cure: "`modprobe nft_meta_bridge`, or a kernel with CONFIG_NF_TABLES_BRIDGE"}, tryTable(c.NS(), bridgeTable()))
 	try(doctor.Feature{Name: "nftables for Ethernet headers", Cure: "nothing for some ten nodes; for hundreds, run the daemon as the host's root, not in a user namespace",
 		Restriction: "a connection to a published port is answered by a route for each node, which takes longer with each"}, mesh.TryReturnByMAC())
 	return out, nil
+}
+
+func tryLock(c *nl.Conn) error {
+	port, hasPort, err1 := c.Link("probe1")
+	bridge, hasBridge, err2 := c.Link("probe2")
+	if !hasPort || !hasBridge {
+		return cmp.Or(err1, err2, errors.New("there is no bridge with a port"))
+	}
+	if err := c.SetMaster(port.Index, bridge.Index); err != nil {
+		return err
+	}
+	return c.EnsurePort(port.Index, nl.Port{Locked: true}, port.MAC)
 }
 
 func tryMacvlan(c *nl.Conn) error {

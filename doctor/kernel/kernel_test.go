@@ -36,7 +36,8 @@ func TestKernelFeatures(t *testing.T) {
 			t.Errorf("%+v", f)
 		}
 	}
-	if want := []string{"network namespaces", "veth", "bridge", "VXLAN", "macvlan", "nftables NAT", "nftables for bridges", "nftables for Ethernet headers"}; !slices.Equal(names, want) {
+	if want := []string{"network namespaces", "veth", "bridge", "VXLAN", "macvlan", "locking of bridge ports",
+		"nftables NAT", "nftables for bridges", "nftables for Ethernet headers"}; !slices.Equal(names, want) {
 		t.Errorf("tried were %q, want %q", names, want)
 	}
 }
@@ -115,7 +116,12 @@ func TestKernelFaults(t *testing.T) {
 		}
 		return c.SetUp(host.Link("flannel.1").Index)
 	})
-	check("another VXLAN device", "vxlan-port", "is taken by the VXLAN device flannel.1", "--data-path-port")
+	if p, err := VXLANPort(cfg); err != nil || p.Holder != "" || !p.Shared {
+		t.Errorf("a device with another VNI: %+v, %v", p, err)
+	}
+	cfg.Ingress = 1
+	check("a device with our VNI", "vxlan-port", "is taken by the VXLAN device flannel.1", "--data-path-port")
+	cfg.Ingress = 0
 	host.With(func(c *nl.Conn) error { return c.DelLink("flannel.1") })
 
 	mtu := func(n int) {

@@ -3,6 +3,7 @@
 package kernel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,12 @@ type Config struct {
 	Self    swarmnet.Node
 	Nodes   []swarmnet.Node
 	Ingress swarmnet.VNI
+	// Published are the TCP ports of the routing mesh.
+	Published []uint16
+	// PingGossip sends one gossip probe over UDP. It is nil without a running daemon.
+	PingGossip func(swarmnet.Node) error
+	// Ask makes another node call Answer for this one. It is nil without a running daemon.
+	Ask func(context.Context, swarmnet.Node, Request) (Reply, error)
 }
 
 // Observe returns the facts about the host. Checks that were not possible are in Facts.Unseen. It takes a few seconds,
@@ -48,7 +55,7 @@ func Observe(ctx context.Context, cfg Config) doctor.Facts {
 	o := &observer{cfg: cfg, facts: &f}
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Managers = reachManagers(ctx, cfg) })
-	wg.Go(func() { f.Nodes = reachNodes(ctx, cfg) })
+	wg.Go(func() { f.Nodes, f.Egress = reachNodes(ctx, cfg) })
 	o.observe(ctx)
 	wg.Wait()
 	return f
@@ -88,29 +95,41 @@ func (o *observer) observe(ctx context.Context) {
 		seconds, _ := strconv.Atoi(v) //nolint:errcheck // the kernel's own number
 		f.IdleTCP = time.Duration(seconds) * time.Second
 	}
+	f.Neighbours = neighbours(host)
 	f.NeedsIPv6 = o.cfg.IPv6
 	f.BridgeNF = bridgeNetfilter(host)
-	if c, err := nl.Open(o.fabric()); err == nil {
+	if c, err := nl.Open(o.cfg.fabric()); err == nil {
 		f.HasFabric, f.FabricNF = true, bridgeNetfilter(c)
 		c.Close()
 	}
 	if f.Underlay, err = o.underlay(host); err != nil {
 		o.skipped("underlay", err)
 	}
-	var errIn error
+	var errIn, errOut error
+	f.Outgoing, errOut = fkernel.AllChains(ctx, host.NS(), fkernel.Output)
 	f.Forwarding, err = fkernel.AllChains(ctx, host.NS(), fkernel.Forward)
 	f.Incoming, errIn = fkernel.AllChains(ctx, host.NS(), fkernel.Input)
-	if err := errors.Join(err, errIn); err != nil {
+	if err := cmp.Or(err, errIn, errOut); err != nil {
 		o.skipped("firewall", err)
 	}
 	if o.cfg.Port != 0 {
-		if f.VXLAN, err = o.vxlanPort(host); err != nil {
+		if f.VXLAN, err = VXLANPort(o.cfg); err != nil {
 			o.skipped("vxlan-port", err)
 		}
 	}
 }
 
-func (o *observer) fabric() string { return filepath.Join(o.cfg.NetnsDir, fabric.FabricName) }
+func (cfg Config) fabric() string { return filepath.Join(cfg.NetnsDir, fabric.FabricName) }
+
+func neighbours(host *nl.Conn) (n doctor.Neighbours) {
+	if v, err := host.GetSysctl("net/ipv4/neigh/default/gc_thresh3"); err == nil {
+		n.Limit, _ = strconv.Atoi(v) //nolint:errcheck // the kernel's own number
+	}
+	for _, s := range fabric.LowNeighbourLimits(host.GetSysctl) {
+		n.Low = append(n.Low, strings.ReplaceAll(s[0], "/", ".")+"="+s[1])
+	}
+	return n
+}
 
 // bridgeNetfilter returns the enabled settings of br_netfilter. There are none if the module is not loaded.
 func bridgeNetfilter(c *nl.Conn) (on []string) {
@@ -149,9 +168,9 @@ func (o *observer) underlay(host *nl.Conn) (doctor.Device, error) {
 	return doctor.Device{Err: fmt.Sprintf("no interface of this host has the data path address %s", vtep)}, nil
 }
 
-// ours reports whether the fabric has a VXLAN device with the port.
-func (o *observer) ours() bool {
-	c, err := nl.Open(o.fabric())
+// ours reports whether the fabric has a working VXLAN device with the port.
+func (cfg Config) ours() bool {
+	c, err := nl.Open(cfg.fabric())
 	if err != nil {
 		return false
 	}
@@ -161,7 +180,7 @@ func (o *observer) ours() bool {
 		return false
 	}
 	for _, l := range links {
-		if l.VXLAN != nil && l.VXLAN.Port == o.cfg.Port && strings.HasPrefix(l.Name, "vx-") {
+		if l.VXLAN != nil && l.Up && l.VXLAN.Port == cfg.Port && strings.HasPrefix(l.Name, "vx-") {
 			return true
 		}
 	}

@@ -1,43 +1,114 @@
 package kernel
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
 	"net/netip"
+	"os"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/hostport"
+	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nl"
 )
 
-// vxlanPort returns the program or device that uses the UDP port of VXLAN in the host's namespace. Our devices are in
-// the fabric, but their sockets are in the host's namespace, because the devices were created there.
-func (o *observer) vxlanPort(host *nl.Conn) (doctor.Port, error) {
-	p := doctor.Port{Number: o.cfg.Port, Ours: o.ours()}
+// VXLANPort returns the program or device that keeps overlay networks from the UDP port of VXLAN. Devices can share a
+// port if their VNIs differ and their options agree, and they may be in any namespace. So it tries to create one.
+func VXLANPort(cfg Config) (doctor.Port, error) {
+	p := doctor.Port{Number: cfg.Port, Ours: cfg.ours()}
+	host, err := nl.Open(cfg.HostNS)
+	if err != nil {
+		return p, err
+	}
+	defer host.Close()
 	var who hostport.Program
 	bound := false
-	err := host.NS().Do(func() error {
-		who, bound = hostport.Find(swarmnet.UDP, netip.Addr{}, o.cfg.Port)
+	err = host.NS().Do(func() error {
+		who, bound = hostport.Find(swarmnet.UDP, netip.Addr{}, cfg.Port)
 		return nil
 	})
-	if err != nil || !bound {
+	if err != nil || !bound || p.Ours {
 		return p, err
 	}
 	if who.PID != 0 {
 		p.Holder = who.String()
 		return p, nil
 	}
-	links, err := host.Links()
-	if err != nil {
+	want := nl.VXLAN{VNI: cmp.Or(cfg.Ingress, swarmnet.FirstVNI), Local: cmp.Or(cfg.VTEP, netip.IPv4Unspecified()),
+		Port: cfg.Port, Proxy: true}
+	switch err := tryVXLAN(host, want); {
+	case cfg.ours(): // the daemon has created its device meanwhile
+		p.Ours = true
+	case errors.Is(err, unix.EEXIST):
+		p.Holder = vxlanDevice(host, want)
+	case errors.Is(err, unix.EADDRINUSE):
+		p.Holder = "a program that cannot be seen from here, or a VXLAN device with other options"
+	default:
+		p.Shared = err == nil
 		return p, err
 	}
+	return p, nil
+}
+
+// tryVXLAN creates a device in a temporary namespace, with its socket in the host's, and deletes it. The device has no
+// destination, so it sends nothing.
+func tryVXLAN(host *nl.Conn, want nl.VXLAN) error {
+	ns, err := netns.New()
+	if err != nil {
+		return err
+	}
+	defer ns.Close()
+	c, err := nl.Open(ns.Path())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	const name = "swarmnet-probe"
+	if err := host.AddVXLAN(name, 1280, want, ns); err != nil {
+		return err
+	}
+	l, _, err := c.Link(name)
+	if err == nil {
+		err = c.SetUp(l.Index)
+	}
+	return errors.Join(err, c.DelLink(name)) // the namespace is deleted too late to free the VNI
+}
+
+// vxlanDevice describes the device that has the port and VNI of want.
+func vxlanDevice(host *nl.Conn, want nl.VXLAN) string {
+	links, _ := host.Links() // only for the name
 	for _, l := range links {
-		if l.VXLAN != nil && l.VXLAN.Port == o.cfg.Port {
-			p.Holder = "the VXLAN device " + l.Name
-			return p, nil
+		if l.VXLAN != nil && l.VXLAN.Port == want.Port && l.VXLAN.VNI == want.VNI {
+			return fmt.Sprintf("the VXLAN device %s with VNI %d", l.Name, want.VNI)
 		}
 	}
-	if !p.Ours {
-		p.Holder = "a program that cannot be seen from here, or a VXLAN device elsewhere"
+	return fmt.Sprintf("a VXLAN device with VNI %d in another namespace, as Docker Swarm has one", want.VNI)
+}
+
+// Holder returns the other program that has bound a port for TCP or UDP in the caller's namespace, or "".
+func Holder(at netip.AddrPort) string {
+	for _, proto := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP} {
+		switch who, bound := hostport.Find(proto, at.Addr(), at.Port()); {
+		case !bound || who.PID == os.Getpid():
+		case who.PID == 0:
+			return "a program that cannot be seen from here"
+		default:
+			return who.String()
+		}
 	}
-	return p, nil
+	return ""
+}
+
+// FreePort returns the first port after the given one that no other program has bound.
+func FreePort(after uint16) uint16 {
+	port := max(after+1, 1024)
+	for port < math.MaxUint16 && Holder(netip.AddrPortFrom(netip.Addr{}, port)) != "" {
+		port++
+	}
+	return port
 }

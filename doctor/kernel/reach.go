@@ -2,12 +2,11 @@ package kernel
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/netns"
-	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
 	"github.com/swarmnet/swarmnet/pathmtu"
 	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
 )
@@ -38,26 +36,37 @@ func reachManagers(ctx context.Context, cfg Config) []doctor.Path {
 	})
 }
 
-func reachNodes(ctx context.Context, cfg Config) []doctor.Path {
-	return eachPath(cfg.Nodes, func(n swarmnet.Node) doctor.Path {
+// reachNodes probes all other nodes, asks some of them to probe this one, and tests the host's forwarding.
+func reachNodes(ctx context.Context, cfg Config) ([]doctor.Path, doctor.Attempt) {
+	paths := eachPath(cfg.Nodes, func(n swarmnet.Node) doctor.Path {
 		p := reachNode(ctx, cfg, n)
-		if p.Err == "" {
+		if slices.Contains(p.Out, doctor.Probe{Port: cfg.vxlan()}) {
 			p.Route, p.Arrives = largest(ctx, cfg, n)
 			p.ReportedMTU = n.Description.UnderlayMTU
 		}
 		return p
 	})
+	askNodes(ctx, cfg, paths)
+	for i, p := range paths {
+		if len(p.Out) > 0 && len(doctor.Failed(p.Out)) == 0 {
+			return paths, egress(ctx, cfg, cfg.Nodes[i])
+		}
+	}
+	return paths, doctor.Attempt{}
+}
+
+// prober returns the sender of VXLAN packets to a node. ok is false if the two share no ingress network.
+func (cfg Config) prober(n swarmnet.Node) (p pathkernel.Prober, peer pathmtu.Peer, ok bool) {
+	self, ok := pathmtu.PeerOf(cfg.Self)
+	peer, has := pathmtu.PeerOf(n)
+	p = pathkernel.Prober{HostNS: cfg.HostNS, Fabric: cfg.fabric(), Self: self, Port: cfg.Port, VNI: cfg.Ingress}
+	return p, peer, ok && has && cfg.Ingress != 0 && self.VTEP.Is4() == peer.VTEP.Is4()
 }
 
 // largest returns the MTU of the route to a node and the size of the largest packet that arrives there. Both are 0 if
 // they are unknown.
 func largest(ctx context.Context, cfg Config, n swarmnet.Node) (route, arrives int) {
-	self, ok := pathmtu.PeerOf(cfg.Self)
-	peer, has := pathmtu.PeerOf(n)
-	if !ok || !has || cfg.Ingress == 0 || self.VTEP.Is4() != peer.VTEP.Is4() {
-		return 0, 0
-	}
-	prober := pathkernel.Prober{HostNS: cfg.HostNS, Fabric: filepath.Join(cfg.NetnsDir, fabric.FabricName), Self: self, Port: cfg.Port, VNI: cfg.Ingress}
+	prober, peer, _ := cfg.prober(n)
 	route, arrives, err := prober.Search(ctx, peer, 0)
 	if err != nil {
 		return 0, 0
@@ -80,8 +89,8 @@ func eachPath[T any](list []T, reach func(T) doctor.Path) []doctor.Path {
 	return out
 }
 
-// reachNode tests a node's VXLAN port. VXLAN sends no replies. But if no socket uses the port, the host refuses the
-// packet (RFC 1122 section 3.2.2.1). Otherwise, the host must answer a ping, or a connection to its gossip port.
+// reachNode probes the ports of a node. If none answers, a ping tells a firewall from a host that is down. If no socket
+// uses the VXLAN port, the host refuses packets (RFC 1122 section 3.2.2.1).
 func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 	vtep := n.Description.VTEP
 	p := doctor.Path{Name: n.Name(), Addr: netip.AddrPortFrom(vtep, cfg.Port).String()}
@@ -89,21 +98,19 @@ func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 		p.Addr, p.Remark = "no data path address", "it has not yet said where its VXLAN traffic goes"
 		return p
 	}
-	if len(n.Ingress) > 0 && keepsRefusing(ctx, cfg.HostNS, netip.AddrPortFrom(vtep, cfg.Port)) {
+	p.Out = probePorts(ctx, cfg, n, 0)
+	if !slices.ContainsFunc(p.Out, func(x doctor.Probe) bool { return x.Port == cfg.vxlan() }) {
+		p.Remark = "its data path cannot be probed, because this needs the ingress network with IPv4 on both nodes"
+	}
+	switch {
+	case len(doctor.Failed(p.Out)) < len(p.Out):
+	case len(n.Ingress) > 0 && keepsRefusing(ctx, cfg.HostNS, netip.AddrPortFrom(vtep, cfg.Port)):
 		p.Err = "its host is there, but nothing listens on the data path port: is its daemon running?"
-		return p
-	}
-	pingErr := Ping(ctx, cfg.HostNS, vtep)
-	if pingErr == nil {
-		return p
-	}
-	if g := n.Description.GossipAddr; g.IsValid() {
-		if err := dialTCP(ctx, cfg.HostNS, g.String()); err == nil || errors.Is(err, unix.ECONNREFUSED) {
-			p.Remark = "it answers, but no pings: something between filters them, and perhaps more"
-			return p
+	default:
+		if err := pathkernel.Ping(ctx, cfg.HostNS, vtep); err != nil {
+			p.Err = reason(err)
 		}
 	}
-	p.Err = reason(pingErr)
 	return p
 }
 
@@ -156,64 +163,6 @@ func portRefuses(ns string, to netip.AddrPort) bool {
 		return err
 	})
 	return errors.Is(err, unix.ECONNREFUSED)
-}
-
-// Ping sends ICMP echo requests for two seconds, until one is answered. ns is the path of the namespace; empty: the
-// caller's own. Ping needs a raw socket.
-func Ping(ctx context.Context, ns string, to netip.Addr) error {
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
-	defer cancel()
-	network, request, reply := "ip4:icmp", byte(8), byte(0) // RFC 792
-	if to.Is6() && !to.Is4In6() {
-		network, request, reply = "ip6:ipv6-icmp", 128, 129 // RFC 4443
-	}
-	return netns.Do(ns, func() error {
-		c, err := net.DialIP(network, nil, &net.IPAddr{IP: to.Unmap().AsSlice(), Zone: to.Zone()})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		id := uint16(os.Getpid())
-		buf := make([]byte, 1500)
-		for seq := uint16(1); ctx.Err() == nil; seq++ {
-			if _, err := c.Write(echo(request, id, seq)); err != nil {
-				return err
-			}
-			if err := c.SetReadDeadline(time.Now().Add(500 * time.Millisecond)); err != nil {
-				return err
-			}
-			for {
-				n, _, err := c.ReadFrom(buf) // unlike Read, without the IP header
-				if errors.Is(err, os.ErrDeadlineExceeded) {
-					break
-				}
-				if err != nil {
-					return err
-				}
-				if n >= 8 && buf[0] == reply && binary.BigEndian.Uint16(buf[4:]) == id {
-					return nil
-				}
-			}
-		}
-		return ctx.Err()
-	})
-}
-
-// echo returns an echo request. The kernel sets the checksum of ICMPv6.
-func echo(kind byte, id, seq uint16) []byte {
-	b := make([]byte, 8)
-	b[0] = kind
-	binary.BigEndian.PutUint16(b[4:], id)
-	binary.BigEndian.PutUint16(b[6:], seq)
-	var sum uint32
-	for i := 0; i < len(b); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(b[i:]))
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	binary.BigEndian.PutUint16(b[2:], ^uint16(sum))
-	return b
 }
 
 // reason returns a short explanation of a connection error.

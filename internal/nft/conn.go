@@ -173,6 +173,9 @@ func (c *Conn) transact(gen uint32, list []unit) error {
 			return errMoved
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.EOPNOTSUPP):
 			return fmt.Errorf("%w: this kernel's nftables lacks an expression (nat, fib, numgen, ct) or a table's object is gone", refused(err))
+		case errors.Is(err, unix.EPERM):
+			return fmt.Errorf("%w: another program owns the table (`nft list ruleset` names it), "+
+				"or the daemon is not the host's root", refused(err))
 		case err != nil:
 			return refused(err)
 		}

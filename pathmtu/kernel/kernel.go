@@ -58,6 +58,22 @@ func (p Prober) Search(ctx context.Context, to pathmtu.Peer, last int) (route, s
 	return route, size, err
 }
 
+// Echo sends small packets to a peer until one is answered. The answer is a VXLAN packet to this node, so it shows that
+// the data path works in both directions. Without an answer, the error is pathmtu.ErrSilent.
+func (p Prober) Echo(ctx context.Context, to pathmtu.Peer) error {
+	w, err := p.open(to)
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	defer context.AfterFunc(ctx, w.close)()
+	size, err := w.answered(ctx, []int{pathmtu.Least})
+	if err == nil && size == 0 {
+		return pathmtu.ErrSilent
+	}
+	return err
+}
+
 // way has the two sockets of a search. Packets leave through the host's socket, and replies arrive at the fabric's.
 type way struct {
 	Prober

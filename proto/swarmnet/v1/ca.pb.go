@@ -32,7 +32,9 @@ type JoinRequest struct {
 	// Whether the node gets tasks.
 	Availability Availability `protobuf:"varint,4,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
 	// Highest feature level that the node's version supports. 0 means 1.
-	FeatureLevel  uint32 `protobuf:"varint,5,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	FeatureLevel uint32 `protobuf:"varint,5,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	// Only check the token and return data_path_port and ingress_vni. Older managers ignore this and add the node.
+	Preview       bool `protobuf:"varint,6,opt,name=preview,proto3" json:"preview,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -102,6 +104,13 @@ func (x *JoinRequest) GetFeatureLevel() uint32 {
 	return 0
 }
 
+func (x *JoinRequest) GetPreview() bool {
+	if x != nil {
+		return x.Preview
+	}
+	return false
+}
+
 type RenewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Certificate request (PKCS #10, DER).
@@ -161,7 +170,11 @@ type Certificate struct {
 	// Role in the certificate. It has no meaning for AdminCert.
 	Role Role `protobuf:"varint,5,opt,name=role,proto3,enum=swarmnet.v1.Role" json:"role,omitempty"`
 	// HOST:PORT of the managers.
-	Managers      []string `protobuf:"bytes,6,rep,name=managers,proto3" json:"managers,omitempty"`
+	Managers []string `protobuf:"bytes,6,rep,name=managers,proto3" json:"managers,omitempty"`
+	// UDP port of VXLAN. Only set for JoinRequest.preview.
+	DataPathPort uint32 `protobuf:"varint,7,opt,name=data_path_port,json=dataPathPort,proto3" json:"data_path_port,omitempty"`
+	// VNI of the ingress network, or 0 if there is none. Only set for JoinRequest.preview.
+	IngressVni    uint32 `protobuf:"varint,8,opt,name=ingress_vni,json=ingressVni,proto3" json:"ingress_vni,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -238,19 +251,34 @@ func (x *Certificate) GetManagers() []string {
 	return nil
 }
 
+func (x *Certificate) GetDataPathPort() uint32 {
+	if x != nil {
+		return x.DataPathPort
+	}
+	return 0
+}
+
+func (x *Certificate) GetIngressVni() uint32 {
+	if x != nil {
+		return x.IngressVni
+	}
+	return 0
+}
+
 var File_swarmnet_v1_ca_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\n" +
-	"\x14swarmnet/v1/ca.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\"\xb5\x01\n" +
+	"\x14swarmnet/v1/ca.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\"\xcf\x01\n" +
 	"\vJoinRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x10\n" +
 	"\x03csr\x18\x02 \x01(\fR\x03csr\x12\x1a\n" +
 	"\bhostname\x18\x03 \x01(\tR\bhostname\x12=\n" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12#\n" +
-	"\rfeature_level\x18\x05 \x01(\rR\ffeatureLevel\" \n" +
+	"\rfeature_level\x18\x05 \x01(\rR\ffeatureLevel\x12\x18\n" +
+	"\apreview\x18\x06 \x01(\bR\apreview\" \n" +
 	"\fRenewRequest\x12\x10\n" +
-	"\x03csr\x18\x01 \x01(\fR\x03csr\"\xb0\x01\n" +
+	"\x03csr\x18\x01 \x01(\fR\x03csr\"\xf7\x01\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x17\n" +
@@ -258,7 +286,10 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x04 \x01(\tR\tclusterId\x12%\n" +
 	"\x04role\x18\x05 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x1a\n" +
-	"\bmanagers\x18\x06 \x03(\tR\bmanagers2\xd8\x01\n" +
+	"\bmanagers\x18\x06 \x03(\tR\bmanagers\x12$\n" +
+	"\x0edata_path_port\x18\a \x01(\rR\fdataPathPort\x12\x1f\n" +
+	"\vingress_vni\x18\b \x01(\rR\n" +
+	"ingressVni2\xd8\x01\n" +
 	"\x02CA\x12C\n" +
 	"\x04Join\x12\x18.swarmnet.v1.JoinRequest\x1a\x18.swarmnet.v1.Certificate\"\a\x8a\xb5\x18\x03\x01\x02\x03\x12D\n" +
 	"\x05Renew\x12\x19.swarmnet.v1.RenewRequest\x1a\x18.swarmnet.v1.Certificate\"\x06\x8a\xb5\x18\x02\x02\x03\x12G\n" +

@@ -991,6 +991,7 @@ type Question struct {
 	//
 	//	*Question_Diff
 	//	*Question_Logs
+	//	*Question_Probe
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1058,6 +1059,15 @@ func (x *Question) GetLogs() *LogsQuestion {
 	return nil
 }
 
+func (x *Question) GetProbe() *ProbeRequest {
+	if x != nil {
+		if x, ok := x.What.(*Question_Probe); ok {
+			return x.Probe
+		}
+	}
+	return nil
+}
+
 type isQuestion_What interface {
 	isQuestion_What()
 }
@@ -1072,9 +1082,16 @@ type Question_Logs struct {
 	Logs *LogsQuestion `protobuf:"bytes,3,opt,name=logs,proto3,oneof"`
 }
 
+type Question_Probe struct {
+	// Requests probes of another node.
+	Probe *ProbeRequest `protobuf:"bytes,8,opt,name=probe,proto3,oneof"`
+}
+
 func (*Question_Diff) isQuestion_What() {}
 
 func (*Question_Logs) isQuestion_What() {}
+
+func (*Question_Probe) isQuestion_What() {}
 
 type AskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1286,6 +1303,7 @@ type Answer struct {
 	//	*Answer_Diff
 	//	*Answer_Error
 	//	*Answer_Logs
+	//	*Answer_Probe
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1362,6 +1380,15 @@ func (x *Answer) GetLogs() *LogsAnswer {
 	return nil
 }
 
+func (x *Answer) GetProbe() *ProbeAnswer {
+	if x != nil {
+		if x, ok := x.What.(*Answer_Probe); ok {
+			return x.Probe
+		}
+	}
+	return nil
+}
+
 type isAnswer_What interface {
 	isAnswer_What()
 }
@@ -1379,11 +1406,276 @@ type Answer_Logs struct {
 	Logs *LogsAnswer `protobuf:"bytes,4,opt,name=logs,proto3,oneof"`
 }
 
+type Answer_Probe struct {
+	Probe *ProbeAnswer `protobuf:"bytes,8,opt,name=probe,proto3,oneof"`
+}
+
 func (*Answer_Diff) isAnswer_What() {}
 
 func (*Answer_Error) isAnswer_What() {}
 
 func (*Answer_Logs) isAnswer_What() {}
+
+func (*Answer_Probe) isAnswer_What() {}
+
+type ProbeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the node that sends the packets.
+	From string `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	// Id of the node that they are sent to. The manager sets it to the caller.
+	To string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// A TCP port of the routing mesh to probe, too. 0: none.
+	Published uint32 `protobuf:"varint,3,opt,name=published,proto3" json:"published,omitempty"`
+	// Ports of the sender on which the caller got no answer.
+	Silent        []*ProbedPort `protobuf:"bytes,4,rep,name=silent,proto3" json:"silent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeRequest) Reset() {
+	*x = ProbeRequest{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeRequest) ProtoMessage() {}
+
+func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
+func (*ProbeRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ProbeRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *ProbeRequest) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *ProbeRequest) GetPublished() uint32 {
+	if x != nil {
+		return x.Published
+	}
+	return 0
+}
+
+func (x *ProbeRequest) GetSilent() []*ProbedPort {
+	if x != nil {
+		return x.Silent
+	}
+	return nil
+}
+
+type ProbeAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ports []*ProbedPort          `protobuf:"bytes,1,rep,name=ports,proto3" json:"ports,omitempty"`
+	// Rules of the sender's firewalls that may drop packets to the silent ports.
+	Blocks        []*FirewallBlock `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeAnswer) Reset() {
+	*x = ProbeAnswer{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeAnswer) ProtoMessage() {}
+
+func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
+func (*ProbeAnswer) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ProbeAnswer) GetPorts() []*ProbedPort {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *ProbeAnswer) GetBlocks() []*FirewallBlock {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
+type ProbedPort struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// "tcp" or "udp".
+	Protocol string `protobuf:"bytes,2,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// Use of the port, such as "gossip".
+	Purpose string `protobuf:"bytes,3,opt,name=purpose,proto3" json:"purpose,omitempty"`
+	// Reason why there was no answer. Empty: there was one.
+	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbedPort) Reset() {
+	*x = ProbedPort{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbedPort) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbedPort) ProtoMessage() {}
+
+func (x *ProbedPort) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
+func (*ProbedPort) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ProbedPort) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ProbedPort) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *ProbedPort) GetPurpose() string {
+	if x != nil {
+		return x.Purpose
+	}
+	return ""
+}
+
+func (x *ProbedPort) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type FirewallBlock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The rule or policy.
+	Cause string `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
+	// Commands that open the ports.
+	Cure string `protobuf:"bytes,2,opt,name=cure,proto3" json:"cure,omitempty"`
+	// No rule can accept the packets.
+	Certain       bool `protobuf:"varint,3,opt,name=certain,proto3" json:"certain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FirewallBlock) Reset() {
+	*x = FirewallBlock{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FirewallBlock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FirewallBlock) ProtoMessage() {}
+
+func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
+func (*FirewallBlock) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *FirewallBlock) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *FirewallBlock) GetCure() string {
+	if x != nil {
+		return x.Cure
+	}
+	return ""
+}
+
+func (x *FirewallBlock) GetCertain() bool {
+	if x != nil {
+		return x.Certain
+	}
+	return false
+}
 
 type Welcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1397,7 +1689,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1701,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1714,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -1449,7 +1741,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1753,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1766,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -1504,7 +1796,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1808,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1821,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -1610,7 +1902,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1914,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1927,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -1743,11 +2035,12 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestionB\t\n" +
-	"\amessage\"i\n" +
+	"\amessage\"\x9c\x01\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
-	"\x04logs\x18\x03 \x01(\v2\x19.swarmnet.v1.LogsQuestionH\x00R\x04logsB\x06\n" +
+	"\x04logs\x18\x03 \x01(\v2\x19.swarmnet.v1.LogsQuestionH\x00R\x04logs\x121\n" +
+	"\x05probe\x18\b \x01(\v2\x19.swarmnet.v1.ProbeRequestH\x00R\x05probeB\x06\n" +
 	"\x04what\"S\n" +
 	"\n" +
 	"AskRequest\x12\x12\n" +
@@ -1763,13 +2056,32 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\x94\x01\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xc6\x01\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
 	"\x05error\x18\x03 \x01(\tH\x00R\x05error\x12-\n" +
-	"\x04logs\x18\x04 \x01(\v2\x17.swarmnet.v1.LogsAnswerH\x00R\x04logsB\x06\n" +
-	"\x04what\"e\n" +
+	"\x04logs\x18\x04 \x01(\v2\x17.swarmnet.v1.LogsAnswerH\x00R\x04logs\x120\n" +
+	"\x05probe\x18\b \x01(\v2\x18.swarmnet.v1.ProbeAnswerH\x00R\x05probeB\x06\n" +
+	"\x04what\"\x81\x01\n" +
+	"\fProbeRequest\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
+	"\tpublished\x18\x03 \x01(\rR\tpublished\x12/\n" +
+	"\x06silent\x18\x04 \x03(\v2\x17.swarmnet.v1.ProbedPortR\x06silent\"p\n" +
+	"\vProbeAnswer\x12-\n" +
+	"\x05ports\x18\x01 \x03(\v2\x17.swarmnet.v1.ProbedPortR\x05ports\x122\n" +
+	"\x06blocks\x18\x02 \x03(\v2\x1a.swarmnet.v1.FirewallBlockR\x06blocks\"p\n" +
+	"\n" +
+	"ProbedPort\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1a\n" +
+	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x18\n" +
+	"\apurpose\x18\x03 \x01(\tR\apurpose\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"S\n" +
+	"\rFirewallBlock\x12\x14\n" +
+	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x12\n" +
+	"\x04cure\x18\x02 \x01(\tR\x04cure\x12\x18\n" +
+	"\acertain\x18\x03 \x01(\bR\acertain\"e\n" +
 	"\aWelcome\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12D\n" +
 	"\x10heartbeat_period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0fheartbeatPeriod\")\n" +
@@ -1791,13 +2103,14 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x10removed_networks\x18\x04 \x03(\tR\x0fremovedNetworks\x12)\n" +
 	"\x10removed_services\x18\x05 \x03(\tR\x0fremovedServices\x12+\n" +
 	"\x11removed_endpoints\x18\x06 \x03(\tR\x10removedEndpoints\x12#\n" +
-	"\rremoved_tasks\x18\a \x03(\tR\fremovedTasks2\xf5\x02\n" +
+	"\rremoved_tasks\x18\a \x03(\tR\fremovedTasks2\xbb\x03\n" +
 	"\n" +
 	"Dispatcher\x12M\n" +
 	"\aSession\x12\x19.swarmnet.v1.AgentMessage\x1a\x1b.swarmnet.v1.ManagerMessage\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12I\n" +
 	"\x06Attach\x12\x1a.swarmnet.v1.AttachRequest\x1a\x1b.swarmnet.v1.AttachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12F\n" +
 	"\x05Drain\x12\x19.swarmnet.v1.DrainRequest\x1a\x1a.swarmnet.v1.DrainResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12I\n" +
-	"\x06Detach\x12\x1a.swarmnet.v1.DetachRequest\x1a\x1b.swarmnet.v1.DetachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12:\n" +
+	"\x06Detach\x12\x1a.swarmnet.v1.DetachRequest\x1a\x1b.swarmnet.v1.DetachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12D\n" +
+	"\x05Probe\x12\x19.swarmnet.v1.ProbeRequest\x1a\x18.swarmnet.v1.ProbeAnswer\"\x06\x8a\xb5\x18\x02\x02\x03\x12:\n" +
 	"\x03Ask\x12\x17.swarmnet.v1.AskRequest\x1a\x13.swarmnet.v1.Answer\"\x05\x8a\xb5\x18\x01\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
@@ -1812,7 +2125,7 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*AttachRequest)(nil),         // 0: swarmnet.v1.AttachRequest
 	(*DrainRequest)(nil),          // 1: swarmnet.v1.DrainRequest
@@ -1834,31 +2147,35 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*LogsQuestion)(nil),          // 17: swarmnet.v1.LogsQuestion
 	(*LogsAnswer)(nil),            // 18: swarmnet.v1.LogsAnswer
 	(*Answer)(nil),                // 19: swarmnet.v1.Answer
-	(*Welcome)(nil),               // 20: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 21: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 22: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 23: swarmnet.v1.AssignmentDelta
-	(*NetworkAttachment)(nil),     // 24: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 25: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 26: swarmnet.v1.Endpoint
-	(*NodeDescription)(nil),       // 27: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 28: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 29: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 30: swarmnet.v1.PartFailure
-	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 32: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 33: swarmnet.v1.NodeDiff
-	(*durationpb.Duration)(nil),   // 34: google.protobuf.Duration
-	(*ClusterView)(nil),           // 35: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 36: swarmnet.v1.Node
-	(*Service)(nil),               // 37: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 38: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 39: swarmnet.v1.Task
+	(*ProbeRequest)(nil),          // 20: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 21: swarmnet.v1.ProbeAnswer
+	(*ProbedPort)(nil),            // 22: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 23: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 24: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 25: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 26: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 27: swarmnet.v1.AssignmentDelta
+	(*NetworkAttachment)(nil),     // 28: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 29: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 30: swarmnet.v1.Endpoint
+	(*NodeDescription)(nil),       // 31: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 32: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 33: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 34: swarmnet.v1.PartFailure
+	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 36: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 37: swarmnet.v1.NodeDiff
+	(*durationpb.Duration)(nil),   // 38: google.protobuf.Duration
+	(*ClusterView)(nil),           // 39: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 40: swarmnet.v1.Node
+	(*Service)(nil),               // 41: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 42: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 43: swarmnet.v1.Task
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	24, // 0: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	25, // 1: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	26, // 2: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	28, // 0: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	29, // 1: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	30, // 2: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
 	7,  // 3: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
 	8,  // 4: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
 	9,  // 5: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
@@ -1866,46 +2183,53 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	13, // 7: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
 	12, // 8: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
 	19, // 9: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	27, // 10: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	31, // 10: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
 	10, // 11: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	28, // 12: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	29, // 13: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	30, // 14: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	20, // 15: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	22, // 16: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	23, // 17: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	21, // 18: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	32, // 12: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	33, // 13: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	34, // 14: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	24, // 15: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	26, // 16: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	27, // 17: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	25, // 18: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
 	15, // 19: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
 	17, // 20: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	15, // 21: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	31, // 22: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	32, // 23: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	31, // 24: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	33, // 25: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	18, // 26: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	34, // 27: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	35, // 28: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	36, // 29: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	25, // 30: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	37, // 31: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	38, // 32: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	39, // 33: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	22, // 34: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	6,  // 35: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	0,  // 36: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	1,  // 37: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	4,  // 38: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	16, // 39: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	14, // 40: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	3,  // 41: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	2,  // 42: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	5,  // 43: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	19, // 44: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	40, // [40:45] is the sub-list for method output_type
-	35, // [35:40] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	20, // 21: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	15, // 22: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	35, // 23: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	36, // 24: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	35, // 25: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	37, // 26: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	18, // 27: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	21, // 28: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	22, // 29: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	22, // 30: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	23, // 31: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	38, // 32: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	39, // 33: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	40, // 34: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	29, // 35: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	41, // 36: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	42, // 37: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	43, // 38: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	26, // 39: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	6,  // 40: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	0,  // 41: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	1,  // 42: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	4,  // 43: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	20, // 44: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	16, // 45: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	14, // 46: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	3,  // 47: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	2,  // 48: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	5,  // 49: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	21, // 50: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	19, // 51: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	46, // [46:52] is the sub-list for method output_type
+	40, // [40:46] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -1935,11 +2259,13 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 	file_swarmnet_v1_dispatcher_proto_msgTypes[15].OneofWrappers = []any{
 		(*Question_Diff)(nil),
 		(*Question_Logs)(nil),
+		(*Question_Probe)(nil),
 	}
 	file_swarmnet_v1_dispatcher_proto_msgTypes[19].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
+		(*Answer_Probe)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1947,7 +2273,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ const (
 	Dispatcher_Attach_FullMethodName  = "/swarmnet.v1.Dispatcher/Attach"
 	Dispatcher_Drain_FullMethodName   = "/swarmnet.v1.Dispatcher/Drain"
 	Dispatcher_Detach_FullMethodName  = "/swarmnet.v1.Dispatcher/Detach"
+	Dispatcher_Probe_FullMethodName   = "/swarmnet.v1.Dispatcher/Probe"
 	Dispatcher_Ask_FullMethodName     = "/swarmnet.v1.Dispatcher/Ask"
 )
 
@@ -48,6 +49,9 @@ type DispatcherClient interface {
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
 	// Detach removes endpoints of the calling node's sandboxes. It succeeds if there are none.
 	Detach(ctx context.Context, in *DetachRequest, opts ...grpc.CallOption) (*DetachResponse, error)
+	// Probe makes another node send packets to the ports of the calling node, for `swarmnet doctor`. It returns
+	// UNAVAILABLE if the called manager does not hold the session of that other node.
+	Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeAnswer, error)
 	// Ask sends a question of another manager to an agent. The called manager must hold the agent's session.
 	Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*Answer, error)
 }
@@ -103,6 +107,16 @@ func (c *dispatcherClient) Detach(ctx context.Context, in *DetachRequest, opts .
 	return out, nil
 }
 
+func (c *dispatcherClient) Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeAnswer, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ProbeAnswer)
+	err := c.cc.Invoke(ctx, Dispatcher_Probe_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *dispatcherClient) Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*Answer, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Answer)
@@ -133,6 +147,9 @@ type DispatcherServer interface {
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
 	// Detach removes endpoints of the calling node's sandboxes. It succeeds if there are none.
 	Detach(context.Context, *DetachRequest) (*DetachResponse, error)
+	// Probe makes another node send packets to the ports of the calling node, for `swarmnet doctor`. It returns
+	// UNAVAILABLE if the called manager does not hold the session of that other node.
+	Probe(context.Context, *ProbeRequest) (*ProbeAnswer, error)
 	// Ask sends a question of another manager to an agent. The called manager must hold the agent's session.
 	Ask(context.Context, *AskRequest) (*Answer, error)
 	mustEmbedUnimplementedDispatcherServer()
@@ -156,6 +173,9 @@ func (UnimplementedDispatcherServer) Drain(context.Context, *DrainRequest) (*Dra
 }
 func (UnimplementedDispatcherServer) Detach(context.Context, *DetachRequest) (*DetachResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Detach not implemented")
+}
+func (UnimplementedDispatcherServer) Probe(context.Context, *ProbeRequest) (*ProbeAnswer, error) {
+	return nil, status.Error(codes.Unimplemented, "method Probe not implemented")
 }
 func (UnimplementedDispatcherServer) Ask(context.Context, *AskRequest) (*Answer, error) {
 	return nil, status.Error(codes.Unimplemented, "method Ask not implemented")
@@ -242,6 +262,24 @@ func _Dispatcher_Detach_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Dispatcher_Probe_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProbeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DispatcherServer).Probe(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Dispatcher_Probe_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DispatcherServer).Probe(ctx, req.(*ProbeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Dispatcher_Ask_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AskRequest)
 	if err := dec(in); err != nil {
@@ -278,6 +316,10 @@ var Dispatcher_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Detach",
 			Handler:    _Dispatcher_Detach_Handler,
+		},
+		{
+			MethodName: "Probe",
+			Handler:    _Dispatcher_Probe_Handler,
 		},
 		{
 			MethodName: "Ask",

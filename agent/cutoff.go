@@ -1,0 +1,158 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+)
+
+// If gossip considers a node dead and the managers consider it ready, one of them is wrong. Either a firewall drops the
+// gossip, or the managers have not noticed a failure, which lasts as long as they have no quorum. A probe of the node's
+// data path decides. While gossip and managers agree, nothing here runs.
+
+const (
+	// disputePause is the minimum time between two rounds of probes. A round of many nodes is followed by
+	// disputePausePerNode for each.
+	disputePause        = time.Second
+	disputePausePerNode = 20 * time.Millisecond
+	// parallelDisputes is the maximum number of nodes that are probed at the same time.
+	parallelDisputes = 32
+	// cutOffFor is the time after which a lack of gossip is reported. A node that returns needs a few seconds to rejoin.
+	cutOffFor = 5 * time.Second
+)
+
+// cutOffNodes has the nodes that work although no gossip reaches them.
+type cutOffNodes struct {
+	wake chan struct{} // there are disputed nodes
+
+	mu    sync.Mutex
+	since map[swarmnet.NodeID]time.Time
+}
+
+// note stores the result of a probe, and reports whether it differs from the last one.
+func (c *cutOffNodes) note(id swarmnet.NodeID, answers bool) (changed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, had := c.since[id]
+	if !answers {
+		delete(c.since, id)
+	} else if !had {
+		c.since[id] = time.Now()
+	}
+	return had != answers
+}
+
+// list returns the nodes that have been cut off for at least d.
+func (c *cutOffNodes) list(d time.Duration) (out []swarmnet.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, since := range c.since {
+		if time.Since(since) >= d {
+			out = append(out, id)
+		}
+	}
+	return out
+}
+
+// disputed returns the nodes that are dead for gossip and ready for the managers.
+func disputed(set swarmnet.AssignmentSet, view gossip.View) (out []swarmnet.NodeID) {
+	for id, liveness := range view.Nodes {
+		if liveness == gossip.Dead && set.Nodes[id].Status.State == swarmnet.NodeReady {
+			out = append(out, id)
+		}
+	}
+	return out
+}
+
+// gossipView returns the view of the gossip with the results of the probes. It starts the probes if they are needed.
+func (a *Agent) gossipView(set swarmnet.AssignmentSet) gossip.View {
+	view := a.parts.gossip.View()
+	if len(disputed(set, view)) == 0 {
+		return view
+	}
+	select {
+	case a.cutOff.wake <- struct{}{}:
+	default:
+	}
+	return view.WithCutOff(a.cutOff.list(0))
+}
+
+// probeDisputed probes disputed nodes until ctx ends.
+func (a *Agent) probeDisputed(ctx context.Context) error {
+	var again <-chan time.Time
+	for wake := a.cutOff.wake; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-wake:
+		case <-again:
+		}
+		wake, again = a.cutOff.wake, nil
+		if n := a.probeDisputedOnce(ctx); n > 0 {
+			wake, again = nil, time.After(max(disputePause, time.Duration(n)*disputePausePerNode))
+		}
+	}
+}
+
+// probeDisputedOnce probes each disputed node and returns their number.
+func (a *Agent) probeDisputedOnce(ctx context.Context) int {
+	set := a.Assigned()
+	nodes := disputed(set, a.parts.gossip.View())
+	note := func(id swarmnet.NodeID, answers bool) {
+		if !a.cutOff.note(id, answers) {
+			return
+		}
+		if answers {
+			a.cfg.Logger.Warn("a node answers on its data path but not to gossip: its tasks stay in use",
+				"peer", set.Nodes[id].Name())
+		}
+		a.wakePlan()
+	}
+	for _, id := range a.cutOff.list(0) {
+		if !slices.Contains(nodes, id) {
+			note(id, false)
+		}
+	}
+	var g errgroup.Group
+	g.SetLimit(parallelDisputes)
+	for _, id := range nodes {
+		g.Go(func() error { note(id, a.parts.paths.Echo(ctx, set, set.Nodes[id]) == nil); return nil })
+	}
+	_ = g.Wait() // no probe returns an error
+	return len(nodes)
+}
+
+// CutOff returns the sorted names of the nodes that work although no gossip has reached them for some seconds.
+func (a *Agent) CutOff() (names []string) {
+	for _, id := range a.cutOff.list(cutOffFor) {
+		names = append(names, a.Assigned().Nodes[id].Name())
+	}
+	slices.Sort(names)
+	return names
+}
+
+// gossipFailure returns a failure if this node is cut off from most others. So one closed port causes one report.
+func (a *Agent) gossipFailure() []swarmnet.PartFailure {
+	cut, others := len(a.cutOff.list(cutOffFor)), 0
+	if cut == 0 {
+		return nil
+	}
+	set := a.Assigned()
+	for id, n := range set.Nodes {
+		if id != set.Self && n.Status.State == swarmnet.NodeReady {
+			others++
+		}
+	}
+	if 2*cut <= others {
+		return nil
+	}
+	why := fmt.Sprintf("cut off from %d of %d nodes", cut, others)
+	return []swarmnet.PartFailure{{Part: swarmnet.PartGossip, Why: why}}
+}

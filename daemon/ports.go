@@ -1,0 +1,44 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	look "github.com/swarmnet/swarmnet/doctor/kernel"
+)
+
+// These are the remedies for a data path port that is in use. Their argument is a free port.
+const (
+	adviceForInit = "add `--data-path-port %d`"
+	adviceForJoin = "free it, or make a new cluster with `cluster init --data-path-port %d`"
+)
+
+// checkPorts returns an error if other programs use the ports that a member needs. Docker Swarm has the same defaults.
+// The daemon does not choose other ports by itself, because the firewalls between the hosts must know them.
+func (d *daemon) checkPorts(addrs addresses, dataPath uint16, ingress swarmnet.VNI, advice string) error {
+	var problems []string
+	vxlan, err := look.VXLANPort(look.Config{
+		NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: addrs.VTEP, Port: dataPath, Ingress: ingress,
+	})
+	if err != nil {
+		d.log.Warn("cannot tell whether the data path port is free", "err", err)
+	}
+	if vxlan.Holder != "" {
+		problems = append(problems, fmt.Sprintf("UDP port %d for VXLAN is taken by %s: ", dataPath, vxlan.Holder)+
+			fmt.Sprintf(advice, look.FreePort(dataPath)))
+	}
+	port := uint16(d.cfg.GossipPort)
+	if holder := look.Holder(netip.AddrPortFrom(addrs.advertisedHost(), port)); holder != "" {
+		problems = append(problems, fmt.Sprintf("port %d for gossip is taken by %s: %s",
+			port, holder, doctor.OtherGossipPort(look.FreePort(port))))
+	}
+	if problems == nil {
+		return nil
+	}
+	return errors.New(strings.Join(problems, "; "))
+}

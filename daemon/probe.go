@@ -1,0 +1,102 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/doctor"
+	look "github.com/swarmnet/swarmnet/doctor/kernel"
+	"github.com/swarmnet/swarmnet/firewall"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// mostProbing limits the requests for probes that a node works on at the same time.
+const mostProbing = 32
+
+// askForProbes returns the function with which doctor makes another node probe this one.
+func askForProbes(a *agent.Agent) func(context.Context, swarmnet.Node, look.Request) (look.Reply, error) {
+	return func(ctx context.Context, n swarmnet.Node, req look.Request) (r look.Reply, _ error) {
+		m := &pb.ProbeRequest{From: string(n.ID), Published: uint32(req.Published)}
+		for _, p := range req.Silent {
+			m.Silent = append(m.Silent, probeToProto(doctor.Probe{Port: p}))
+		}
+		answer, err := a.RequestProbe(ctx, m)
+		if status.Code(err) == codes.Unimplemented {
+			return r, errors.New("a manager runs an older version")
+		} else if err != nil {
+			return r, errors.New(printable(status.Convert(err).Message()))
+		}
+		for _, p := range answer.GetPorts() {
+			r.Probes = append(r.Probes, probeFromProto(p))
+		}
+		for _, b := range answer.GetBlocks() {
+			r.Blocks = append(r.Blocks,
+				firewall.Block{Cause: printable(b.GetCause()), Cure: printable(b.GetCure()), Certain: b.GetCertain()})
+		}
+		return r, nil
+	}
+}
+
+// answerProbe probes the node that has asked for that. It reveals rules only for the cluster's own ports.
+func (d *daemon) answerProbe(ctx context.Context, m *pb.ProbeRequest) (*pb.ProbeAnswer, error) {
+	defer d.probing.Add(-1)
+	if d.probing.Add(1) > mostProbing {
+		return nil, errors.New("it is busy with probes of other nodes")
+	}
+	a, err := d.awaitAgent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	set := a.Assigned()
+	to, ok := set.Nodes[swarmnet.NodeID(m.GetTo())]
+	if !ok {
+		return nil, errors.New("it does not know this node yet")
+	}
+	self := set.Nodes[set.Self].Description
+	sight := look.Config{NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: self.VTEP, PingGossip: a.PingGossip}
+	addClusterData(&sight, set)
+	req := look.Request{Published: uint16(m.GetPublished())}
+	for _, own := range nodePorts(sight.Port, self.GossipAddr.Port(), self.APIAddr) {
+		if slices.ContainsFunc(m.GetSilent(), func(p *pb.ProbedPort) bool { return probeFromProto(p).Port == own }) {
+			req.Silent = append(req.Silent, own)
+		}
+	}
+	r, err := look.Answer(ctx, sight, to, req)
+	answer := &pb.ProbeAnswer{}
+	for _, p := range r.Probes {
+		answer.Ports = append(answer.Ports, probeToProto(p))
+	}
+	for _, b := range r.Blocks {
+		answer.Blocks = append(answer.Blocks,
+			&pb.FirewallBlock{Cause: printable(b.Cause), Cure: printable(b.Cure), Certain: b.Certain})
+	}
+	return answer, err
+}
+
+func probeToProto(p doctor.Probe) *pb.ProbedPort {
+	return &pb.ProbedPort{Number: uint32(p.Port.Number), Protocol: p.Port.Protocol, Purpose: p.Port.For, Error: p.Err}
+}
+
+func probeFromProto(m *pb.ProbedPort) doctor.Probe {
+	port := firewall.Port{Number: uint16(m.GetNumber()), Protocol: printable(m.GetProtocol()), For: m.GetPurpose()}
+	return doctor.Probe{Port: port, Err: printable(m.GetError())}
+}
+
+// printable replaces control characters and invalid UTF-8 in a text that passes between nodes.
+func printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, s)
+}

@@ -1,0 +1,194 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/firewall"
+	fkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/pathmtu"
+	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
+)
+
+const (
+	// retryPause is the time between two attempts of a probe. A node that has just joined opens its ports later.
+	retryPause = 100 * time.Millisecond
+	// farAway is the round-trip time from which on gossip uses TCP, because answers over UDP come too late.
+	farAway = 150 * time.Millisecond
+	// mostAsked is the number of nodes that are asked for probes: so many that answer, and so many that do not.
+	mostAsked = 3
+	// askTimeout limits the time for their replies.
+	askTimeout = 8 * time.Second
+)
+
+func (cfg Config) vxlan() firewall.Port {
+	return firewall.Port{Number: cfg.Port, Protocol: "udp", For: doctor.ForVXLAN}
+}
+
+// retry calls try until it succeeds, for about reachTimeout, and returns its last error.
+func retry(ctx context.Context, try func() error) error {
+	for end := time.Now().Add(reachTimeout); ; time.Sleep(retryPause) {
+		if err := try(); err == nil || ctx.Err() != nil || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+// probePorts sends packets of the real protocols to each port of a node, and to a published port unless that is 0.
+func probePorts(ctx context.Context, cfg Config, n swarmnet.Node, published uint16) []doctor.Probe {
+	var ports []firewall.Port
+	var tests []func() error
+	add := func(p firewall.Port, test func() error) { ports, tests = append(ports, p), append(tests, test) }
+	tcp := func(to netip.AddrPort, use string) {
+		add(firewall.Port{Number: to.Port(), Protocol: "tcp", For: use},
+			func() error { return dialTCP(ctx, cfg.HostNS, to.String()) })
+	}
+	if prober, peer, ok := cfg.prober(n); ok {
+		add(cfg.vxlan(), func() error { return prober.Echo(ctx, peer) })
+	}
+	d := n.Description
+	if d.GossipAddr.IsValid() {
+		tcp(d.GossipAddr, doctor.ForGossip)
+		if cfg.PingGossip != nil {
+			add(firewall.Port{Number: d.GossipAddr.Port(), Protocol: "udp", For: doctor.ForGossip},
+				func() error { return cfg.PingGossip(n) })
+		}
+	}
+	if api, err := netip.ParseAddrPort(d.APIAddr); err == nil && slices.Contains(cfg.Managers, d.APIAddr) {
+		tcp(api, doctor.ForAPI)
+	}
+	if published != 0 {
+		tcp(netip.AddrPortFrom(d.VTEP, published), doctor.ForPublished)
+	}
+	out := make([]doctor.Probe, len(ports))
+	var wg sync.WaitGroup
+	for i, p := range ports {
+		wg.Go(func() { out[i] = doctor.Probe{Port: p, Err: probeError(retry(ctx, tests[i]))} })
+	}
+	wg.Wait()
+	return slices.DeleteFunc(out, func(p doctor.Probe) bool {
+		if p.Err == "" || p.Port.For != doctor.ForGossip || p.Port.Protocol != "udp" {
+			return false
+		}
+		began := time.Now()
+		return dialTCP(ctx, cfg.HostNS, d.GossipAddr.String()) == nil && time.Since(began) > farAway
+	})
+}
+
+// probeError returns a few words for the error of a probe, or "" if there is none.
+func probeError(err error) string {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, pathmtu.ErrSilent), os.IsTimeout(err):
+		return "no answer"
+	case errors.Is(err, unix.ECONNREFUSED):
+		return "refused"
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.EADDRNOTAVAIL):
+		return "the sender has not set up its networks"
+	}
+	return unwrapped(err)
+}
+
+// egress sends packets from the fabric to a node that the host reaches. The host forwards and masquerades them like
+// those of a sandbox. A ping is enough, because an administrator may close the cluster's ports to sandboxes.
+func egress(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Attempt {
+	to := n.Description.GossipAddr
+	if !to.IsValid() || to.Addr().Is6() && !cfg.IPv6 || !cfg.ours() {
+		return doctor.Attempt{}
+	}
+	err := dialTCP(ctx, cfg.fabric(), to.String())
+	if err != nil && pathkernel.Ping(ctx, cfg.fabric(), to.Addr()) == nil {
+		err = nil
+	}
+	return doctor.Attempt{Node: n.Name(), Err: probeError(err)}
+}
+
+// Request asks another node for probes.
+type Request struct {
+	Published uint16          // a published TCP port that answers on the asking host; 0: none
+	Silent    []firewall.Port // ports of the other node without an answer
+}
+
+// Reply has the results of another node's probes, and its rules that may close the silent ports.
+type Reply struct {
+	Probes []doctor.Probe
+	Blocks []firewall.Block
+}
+
+// askNodes asks some nodes for probes, and adds their replies to paths, which has the order of cfg.Nodes.
+func askNodes(ctx context.Context, cfg Config, paths []doctor.Path) {
+	if cfg.Ask == nil || len(paths) == 0 {
+		return
+	}
+	published := answeringPort(ctx, cfg)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	asked := map[bool]int{} // by whether all ports answer
+	var wg sync.WaitGroup
+	for i, n := range cfg.Nodes {
+		p, silent := &paths[i], doctor.Failed(paths[i].Out)
+		if n.Status.State != swarmnet.NodeReady || asked[silent == nil] == mostAsked {
+			continue
+		}
+		asked[silent == nil]++
+		wg.Go(func() {
+			r, err := cfg.Ask(ctx, n, Request{Published: published, Silent: silent})
+			if err != nil {
+				p.InErr = err.Error()
+				return
+			}
+			p.In, p.Blocks = r.Probes, r.Blocks
+			if silent != nil {
+				p.Err = "" // it is up, whatever became of the ping
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// answeringPort returns a published port that accepts a connection from the host itself, or 0.
+func answeringPort(ctx context.Context, cfg Config) uint16 {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	for _, port := range cfg.Published {
+		if dialTCP(ctx, cfg.HostNS, netip.AddrPortFrom(cfg.VTEP, port).String()) == nil {
+			return port
+		}
+	}
+	return 0
+}
+
+// Answer probes the ports of a node that has asked for that.
+func Answer(ctx context.Context, cfg Config, to swarmnet.Node, req Request) (Reply, error) {
+	if !slices.Contains(cfg.Published, req.Published) {
+		req.Published = 0
+	}
+	r := Reply{Probes: probePorts(ctx, cfg, to, req.Published)}
+	if len(req.Silent) == 0 {
+		return r, nil
+	}
+	host, err := nl.Open(cfg.HostNS)
+	if err != nil {
+		return r, err
+	}
+	defer host.Close()
+	var f doctor.Facts
+	if f.Underlay, err = (&observer{cfg: cfg}).underlay(host); err != nil {
+		return r, err
+	}
+	f.Incoming, _ = fkernel.AllChains(ctx, host.NS(), fkernel.Input) // the probes count even if no cause is found
+	r.Blocks = f.BlocksIn(req.Silent)
+	return r, nil
+}

@@ -1,0 +1,48 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// This is the oldest supported version of Linux.
+const leastMajor, leastMinor = 5, 10
+
+// kernelVersion reports an old kernel. It is only a note, because distributions add features to old versions, and
+// the features themselves are tested.
+func kernelVersion(f Facts) []Finding {
+	var major, minor int
+	if _, err := fmt.Sscanf(f.Kernel, "%d.%d", &major, &minor); err != nil {
+		return nil
+	}
+	least := fmt.Sprintf("%d.%d", leastMajor, leastMinor)
+	if cmp.Or(cmp.Compare(major, leastMajor), cmp.Compare(minor, leastMinor)) < 0 {
+		return one("kernel", Note, "Linux "+f.Kernel+" is older than "+least+", the oldest supported version",
+			"install a newer kernel")
+	}
+	return one("kernel", OK, "Linux "+f.Kernel+"; "+least+" or later is needed", "")
+}
+
+// Neighbours describes the limits of the kernel's neighbour tables.
+type Neighbours struct {
+	// Limit is the capacity of the table for IPv4. It is 0 in a container, which cannot see it.
+	Limit int
+	// Low are the settings that are too low, as KEY=VALUE with the recommended value.
+	Low []string
+}
+
+func neighbours(f Facts) []Finding {
+	n := f.Neighbours
+	found := fmt.Sprintf("the host and all sandboxes share %d ARP entries", n.Limit)
+	switch {
+	case n.Limit == 0:
+		return nil
+	case len(n.Low) == 0:
+		return one("neighbours", OK, found, "")
+	case f.Fresh:
+		return one("neighbours", OK, found+"; the daemon raises that when it makes its first network", "")
+	}
+	return one("neighbours", Note, found+", and a limit is low: packets are dropped while a neighbour table is full",
+		"`sysctl -w "+strings.Join(n.Low, " ")+"`; find in /etc/sysctl.d what lowers it")
+}

@@ -1,0 +1,16 @@
+package dispatcher
+
+import (
+	"context"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/rpcauth"
+)
+
+// Probe makes a node send packets to the calling node. A caller cannot name another destination.
+func (s *Server) Probe(ctx context.Context, req *pb.ProbeRequest) (*pb.ProbeAnswer, error) {
+	req.To = string(rpcauth.Peer(ctx).Node)
+	a, err := s.ask(ctx, swarmnet.NodeID(req.GetFrom()), &pb.Question{What: &pb.Question_Probe{Probe: req}})
+	return a.GetProbe(), err
+}
