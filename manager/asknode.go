@@ -34,8 +34,20 @@ func (m *Manager) DiffNode(ctx context.Context, n swarmnet.Node) (*pb.NodeDiff, 
 	return pb.NewControlClient(conn).DiffNode(ctx, &pb.ObjectRef{Ref: string(n.ID)})
 }
 
-// NodeLogs implements controlapi.Backend. It keeps its connections, because a followed service needs many questions.
-func (m *Manager) NodeLogs() (ask controlapi.LogsFunc, done func()) {
+// NodeLogs implements controlapi.Backend.
+func (m *Manager) NodeLogs() (logs controlapi.LogsFunc, done func()) {
+	ask, done := m.askNodes()
+	return func(ctx context.Context, n swarmnet.Node, q *pb.LogsQuestion) (*pb.LogsAnswer, error) {
+		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Logs{Logs: q}})
+		return a.GetLogs(), err
+	}, done
+}
+
+// askFunc sends a question to a node, through the manager that holds the node's session.
+type askFunc func(context.Context, swarmnet.Node, *pb.Question) (*pb.Answer, error)
+
+// askNodes returns a function for many questions. It keeps its connections to other managers until done is called.
+func (m *Manager) askNodes() (ask askFunc, done func()) {
 	var mu sync.Mutex
 	conns := map[string]*grpc.ClientConn{} // by address
 	connect := func(ctx context.Context, addr string) (*grpc.ClientConn, error) {
@@ -50,9 +62,10 @@ func (m *Manager) NodeLogs() (ask controlapi.LogsFunc, done func()) {
 		}
 		return c, err
 	}
-	ask = func(ctx context.Context, n swarmnet.Node, q *pb.LogsQuestion) (*pb.LogsAnswer, error) {
+	ask = func(ctx context.Context, n swarmnet.Node, q *pb.Question) (*pb.Answer, error) {
+		req := &pb.AskRequest{Node: string(n.ID), Question: q}
 		if n.Status.Manager == m.cfg.Identity.NodeID() {
-			return m.dispatcher.Logs(ctx, n.ID, q)
+			return m.dispatcher.Ask(ctx, req)
 		}
 		members := m.Raft().Members
 		i := slices.IndexFunc(members, func(p raftnode.Member) bool { return p.NodeID == string(n.Status.Manager) })
@@ -63,11 +76,11 @@ func (m *Manager) NodeLogs() (ask controlapi.LogsFunc, done func()) {
 		if err != nil {
 			return nil, err
 		}
-		a, err := pb.NewDispatcherClient(conn).Ask(ctx, &pb.AskRequest{Node: string(n.ID), Question: &pb.Question{What: &pb.Question_Logs{Logs: q}}})
+		a, err := pb.NewDispatcherClient(conn).Ask(ctx, req)
 		if status.Code(err) == codes.Unimplemented {
 			err = status.Errorf(codes.FailedPrecondition, "the node's manager at %s runs an older version", members[i].Addr)
 		}
-		return a.GetLogs(), err
+		return a, err
 	}
 	return ask, func() {
 		for _, c := range conns {

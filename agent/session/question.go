@@ -30,6 +30,13 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		p, perr := s.cfg.Probe(ctx, q.GetProbe())
 		a.What, err = &pb.Answer_Probe{Probe: p}, perr
 	}
+	if q.GetTrace() != nil && s.cfg.Trace != nil {
+		r, terr := s.cfg.Trace(ctx, q.GetTrace())
+		a.What, err = &pb.Answer_Trace{Trace: r}, terr
+	}
+	if q.GetDrift() != nil && s.cfg.Drift != nil {
+		a.What, err = &pb.Answer_Drift{Drift: s.cfg.Drift(ctx, q.GetDrift())}, nil
+	}
 	if err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}

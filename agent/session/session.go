@@ -34,6 +34,9 @@ type Config struct {
 	Path string
 	// Diff compares the node's kernel with the desired state. If it is nil, managers cannot request that.
 	Diff func(ctx context.Context) (swarmnet.NodeDiff, error)
+	// Trace and Drift answer the questions of these names. They may be nil, too.
+	Trace func(context.Context, *pb.TraceRequest) (*pb.TraceResult, error)
+	Drift func(context.Context, *pb.DriftQuestion) *pb.NodeDrift
 	// Logs passes the output of a task to sink. If it is nil, managers cannot request that.
 	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
 	// Probe sends packets to the ports of another node. If it is nil, that node cannot request this.

@@ -26,13 +26,7 @@ func (s *Server) Diff(ctx context.Context, node swarmnet.NodeID) (*pb.NodeDiff, 
 	return a.GetDiff(), err
 }
 
-// Logs requests output of a task from its node. This manager must hold the node's session.
-func (s *Server) Logs(ctx context.Context, node swarmnet.NodeID, q *pb.LogsQuestion) (*pb.LogsAnswer, error) {
-	a, err := s.ask(ctx, node, &pb.Question{What: &pb.Question_Logs{Logs: q}})
-	return a.GetLogs(), err
-}
-
-// Ask sends the question of another manager to an agent.
+// Ask sends a question to an agent. This manager must hold the node's session.
 func (s *Server) Ask(ctx context.Context, req *pb.AskRequest) (*pb.Answer, error) {
 	return s.ask(ctx, swarmnet.NodeID(req.GetNode()), &pb.Question{What: req.GetQuestion().GetWhat()})
 }

@@ -992,6 +992,8 @@ type Question struct {
 	//	*Question_Diff
 	//	*Question_Logs
 	//	*Question_Probe
+	//	*Question_Trace
+	//	*Question_Drift
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1068,6 +1070,24 @@ func (x *Question) GetProbe() *ProbeRequest {
 	return nil
 }
 
+func (x *Question) GetTrace() *TraceRequest {
+	if x != nil {
+		if x, ok := x.What.(*Question_Trace); ok {
+			return x.Trace
+		}
+	}
+	return nil
+}
+
+func (x *Question) GetDrift() *DriftQuestion {
+	if x != nil {
+		if x, ok := x.What.(*Question_Drift); ok {
+			return x.Drift
+		}
+	}
+	return nil
+}
+
 type isQuestion_What interface {
 	isQuestion_What()
 }
@@ -1087,11 +1107,79 @@ type Question_Probe struct {
 	Probe *ProbeRequest `protobuf:"bytes,8,opt,name=probe,proto3,oneof"`
 }
 
+type Question_Trace struct {
+	// Requests a trace from a task of the node.
+	Trace *TraceRequest `protobuf:"bytes,4,opt,name=trace,proto3,oneof"`
+}
+
+type Question_Drift struct {
+	// Requests the drift that the node has repaired.
+	Drift *DriftQuestion `protobuf:"bytes,5,opt,name=drift,proto3,oneof"`
+}
+
 func (*Question_Diff) isQuestion_What() {}
 
 func (*Question_Logs) isQuestion_What() {}
 
 func (*Question_Probe) isQuestion_What() {}
+
+func (*Question_Trace) isQuestion_What() {}
+
+func (*Question_Drift) isQuestion_What() {}
+
+type DriftQuestion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Delay the answer for some seconds while the node's last drift event is the one at the time newest.
+	Wait bool `protobuf:"varint,1,opt,name=wait,proto3" json:"wait,omitempty"`
+	// Time of the last drift event that the caller knows. Absent: it knows none.
+	Newest        *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=newest,proto3" json:"newest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DriftQuestion) Reset() {
+	*x = DriftQuestion{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DriftQuestion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DriftQuestion) ProtoMessage() {}
+
+func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DriftQuestion.ProtoReflect.Descriptor instead.
+func (*DriftQuestion) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *DriftQuestion) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
+func (x *DriftQuestion) GetNewest() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
 
 type AskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1105,7 +1193,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1205,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1218,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AskRequest) GetNode() string {
@@ -1165,7 +1253,7 @@ type LogsQuestion struct {
 
 func (x *LogsQuestion) Reset() {
 	*x = LogsQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1265,7 @@ func (x *LogsQuestion) String() string {
 func (*LogsQuestion) ProtoMessage() {}
 
 func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1278,7 @@ func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuestion.ProtoReflect.Descriptor instead.
 func (*LogsQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LogsQuestion) GetTask() string {
@@ -1238,7 +1326,7 @@ type LogsAnswer struct {
 
 func (x *LogsAnswer) Reset() {
 	*x = LogsAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1338,7 @@ func (x *LogsAnswer) String() string {
 func (*LogsAnswer) ProtoMessage() {}
 
 func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1351,7 @@ func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsAnswer.ProtoReflect.Descriptor instead.
 func (*LogsAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LogsAnswer) GetLines() []*LogChunk {
@@ -1304,6 +1392,8 @@ type Answer struct {
 	//	*Answer_Error
 	//	*Answer_Logs
 	//	*Answer_Probe
+	//	*Answer_Trace
+	//	*Answer_Drift
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1311,7 +1401,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1323,7 +1413,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1336,7 +1426,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -1389,6 +1479,24 @@ func (x *Answer) GetProbe() *ProbeAnswer {
 	return nil
 }
 
+func (x *Answer) GetTrace() *TraceResult {
+	if x != nil {
+		if x, ok := x.What.(*Answer_Trace); ok {
+			return x.Trace
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetDrift() *NodeDrift {
+	if x != nil {
+		if x, ok := x.What.(*Answer_Drift); ok {
+			return x.Drift
+		}
+	}
+	return nil
+}
+
 type isAnswer_What interface {
 	isAnswer_What()
 }
@@ -1410,6 +1518,14 @@ type Answer_Probe struct {
 	Probe *ProbeAnswer `protobuf:"bytes,8,opt,name=probe,proto3,oneof"`
 }
 
+type Answer_Trace struct {
+	Trace *TraceResult `protobuf:"bytes,5,opt,name=trace,proto3,oneof"`
+}
+
+type Answer_Drift struct {
+	Drift *NodeDrift `protobuf:"bytes,6,opt,name=drift,proto3,oneof"`
+}
+
 func (*Answer_Diff) isAnswer_What() {}
 
 func (*Answer_Error) isAnswer_What() {}
@@ -1417,6 +1533,10 @@ func (*Answer_Error) isAnswer_What() {}
 func (*Answer_Logs) isAnswer_What() {}
 
 func (*Answer_Probe) isAnswer_What() {}
+
+func (*Answer_Trace) isAnswer_What() {}
+
+func (*Answer_Drift) isAnswer_What() {}
 
 type ProbeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1434,7 +1554,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1566,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1579,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ProbeRequest) GetFrom() string {
@@ -1501,7 +1621,7 @@ type ProbeAnswer struct {
 
 func (x *ProbeAnswer) Reset() {
 	*x = ProbeAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1633,7 @@ func (x *ProbeAnswer) String() string {
 func (*ProbeAnswer) ProtoMessage() {}
 
 func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1646,7 @@ func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
 func (*ProbeAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ProbeAnswer) GetPorts() []*ProbedPort {
@@ -1558,7 +1678,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +1690,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +1703,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -1628,7 +1748,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +1760,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1653,7 +1773,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -1689,7 +1809,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1821,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1834,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -1741,7 +1861,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +1873,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +1886,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -1796,7 +1916,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1928,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1941,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -1902,7 +2022,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1914,7 +2034,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1927,7 +2047,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -1983,7 +2103,7 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"\x97\x01\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"\x97\x01\n" +
 	"\rAttachRequest\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12>\n" +
@@ -2035,13 +2155,18 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestionB\t\n" +
-	"\amessage\"\x9c\x01\n" +
+	"\amessage\"\x83\x02\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
 	"\x04logs\x18\x03 \x01(\v2\x19.swarmnet.v1.LogsQuestionH\x00R\x04logs\x121\n" +
-	"\x05probe\x18\b \x01(\v2\x19.swarmnet.v1.ProbeRequestH\x00R\x05probeB\x06\n" +
-	"\x04what\"S\n" +
+	"\x05probe\x18\b \x01(\v2\x19.swarmnet.v1.ProbeRequestH\x00R\x05probe\x121\n" +
+	"\x05trace\x18\x04 \x01(\v2\x19.swarmnet.v1.TraceRequestH\x00R\x05trace\x122\n" +
+	"\x05drift\x18\x05 \x01(\v2\x1a.swarmnet.v1.DriftQuestionH\x00R\x05driftB\x06\n" +
+	"\x04what\"W\n" +
+	"\rDriftQuestion\x12\x12\n" +
+	"\x04wait\x18\x01 \x01(\bR\x04wait\x122\n" +
+	"\x06newest\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06newest\"S\n" +
 	"\n" +
 	"AskRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
@@ -2056,13 +2181,15 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xc6\x01\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xa8\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
 	"\x05error\x18\x03 \x01(\tH\x00R\x05error\x12-\n" +
 	"\x04logs\x18\x04 \x01(\v2\x17.swarmnet.v1.LogsAnswerH\x00R\x04logs\x120\n" +
-	"\x05probe\x18\b \x01(\v2\x18.swarmnet.v1.ProbeAnswerH\x00R\x05probeB\x06\n" +
+	"\x05probe\x18\b \x01(\v2\x18.swarmnet.v1.ProbeAnswerH\x00R\x05probe\x120\n" +
+	"\x05trace\x18\x05 \x01(\v2\x18.swarmnet.v1.TraceResultH\x00R\x05trace\x12.\n" +
+	"\x05drift\x18\x06 \x01(\v2\x16.swarmnet.v1.NodeDriftH\x00R\x05driftB\x06\n" +
 	"\x04what\"\x81\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
@@ -2125,7 +2252,7 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*AttachRequest)(nil),         // 0: swarmnet.v1.AttachRequest
 	(*DrainRequest)(nil),          // 1: swarmnet.v1.DrainRequest
@@ -2143,93 +2270,102 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*Applied)(nil),               // 13: swarmnet.v1.Applied
 	(*ManagerMessage)(nil),        // 14: swarmnet.v1.ManagerMessage
 	(*Question)(nil),              // 15: swarmnet.v1.Question
-	(*AskRequest)(nil),            // 16: swarmnet.v1.AskRequest
-	(*LogsQuestion)(nil),          // 17: swarmnet.v1.LogsQuestion
-	(*LogsAnswer)(nil),            // 18: swarmnet.v1.LogsAnswer
-	(*Answer)(nil),                // 19: swarmnet.v1.Answer
-	(*ProbeRequest)(nil),          // 20: swarmnet.v1.ProbeRequest
-	(*ProbeAnswer)(nil),           // 21: swarmnet.v1.ProbeAnswer
-	(*ProbedPort)(nil),            // 22: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 23: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 24: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 25: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 26: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 27: swarmnet.v1.AssignmentDelta
-	(*NetworkAttachment)(nil),     // 28: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 29: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 30: swarmnet.v1.Endpoint
-	(*NodeDescription)(nil),       // 31: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 32: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 33: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 34: swarmnet.v1.PartFailure
-	(*timestamppb.Timestamp)(nil), // 35: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 36: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 37: swarmnet.v1.NodeDiff
-	(*durationpb.Duration)(nil),   // 38: google.protobuf.Duration
-	(*ClusterView)(nil),           // 39: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 40: swarmnet.v1.Node
-	(*Service)(nil),               // 41: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 42: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 43: swarmnet.v1.Task
+	(*DriftQuestion)(nil),         // 16: swarmnet.v1.DriftQuestion
+	(*AskRequest)(nil),            // 17: swarmnet.v1.AskRequest
+	(*LogsQuestion)(nil),          // 18: swarmnet.v1.LogsQuestion
+	(*LogsAnswer)(nil),            // 19: swarmnet.v1.LogsAnswer
+	(*Answer)(nil),                // 20: swarmnet.v1.Answer
+	(*ProbeRequest)(nil),          // 21: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 22: swarmnet.v1.ProbeAnswer
+	(*ProbedPort)(nil),            // 23: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 24: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 25: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 26: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 27: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 28: swarmnet.v1.AssignmentDelta
+	(*NetworkAttachment)(nil),     // 29: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 30: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 31: swarmnet.v1.Endpoint
+	(*NodeDescription)(nil),       // 32: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 33: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 34: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 35: swarmnet.v1.PartFailure
+	(*TraceRequest)(nil),          // 36: swarmnet.v1.TraceRequest
+	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 38: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 39: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 40: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 41: swarmnet.v1.NodeDrift
+	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
+	(*ClusterView)(nil),           // 43: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 44: swarmnet.v1.Node
+	(*Service)(nil),               // 45: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 46: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 47: swarmnet.v1.Task
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	28, // 0: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	29, // 1: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	30, // 2: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	29, // 0: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	30, // 1: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	31, // 2: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
 	7,  // 3: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
 	8,  // 4: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
 	9,  // 5: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
 	11, // 6: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
 	13, // 7: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
 	12, // 8: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	19, // 9: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	31, // 10: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	20, // 9: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	32, // 10: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
 	10, // 11: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	32, // 12: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	33, // 13: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	34, // 14: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	24, // 15: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	26, // 16: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	27, // 17: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	25, // 18: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	33, // 12: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	34, // 13: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	35, // 14: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	25, // 15: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	27, // 16: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	28, // 17: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	26, // 18: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
 	15, // 19: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	17, // 20: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	20, // 21: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	15, // 22: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	35, // 23: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	36, // 24: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	35, // 25: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	37, // 26: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	18, // 27: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	21, // 28: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	22, // 29: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	22, // 30: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	23, // 31: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	38, // 32: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	39, // 33: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	40, // 34: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	29, // 35: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	41, // 36: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	42, // 37: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	43, // 38: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	26, // 39: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	6,  // 40: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	0,  // 41: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	1,  // 42: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	4,  // 43: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	20, // 44: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	16, // 45: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	14, // 46: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	3,  // 47: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	2,  // 48: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	5,  // 49: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	21, // 50: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	19, // 51: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	46, // [46:52] is the sub-list for method output_type
-	40, // [40:46] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	18, // 20: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	21, // 21: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	36, // 22: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	16, // 23: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	37, // 24: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	15, // 25: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	37, // 26: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	38, // 27: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	37, // 28: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	39, // 29: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	19, // 30: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	22, // 31: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	40, // 32: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	41, // 33: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	23, // 34: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	23, // 35: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	24, // 36: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	42, // 37: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	43, // 38: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	44, // 39: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	30, // 40: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	45, // 41: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	46, // 42: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	47, // 43: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	27, // 44: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	6,  // 45: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	0,  // 46: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	1,  // 47: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	4,  // 48: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	21, // 49: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	17, // 50: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	14, // 51: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	3,  // 52: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	2,  // 53: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	5,  // 54: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	22, // 55: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	20, // 56: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	51, // [51:57] is the sub-list for method output_type
+	45, // [45:51] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -2238,6 +2374,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		return
 	}
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_diagnosis_proto_init()
 	file_swarmnet_v1_local_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_dispatcher_proto_msgTypes[6].OneofWrappers = []any{
@@ -2260,12 +2397,16 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Diff)(nil),
 		(*Question_Logs)(nil),
 		(*Question_Probe)(nil),
+		(*Question_Trace)(nil),
+		(*Question_Drift)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[19].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[20].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
 		(*Answer_Probe)(nil),
+		(*Answer_Trace)(nil),
+		(*Answer_Drift)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2273,7 +2414,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

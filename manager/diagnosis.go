@@ -1,0 +1,122 @@
+package manager
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/trace"
+)
+
+const (
+	// driftPause is the minimum time between two questions to a node.
+	driftPause = 250 * time.Millisecond
+	// driftRetry is the interval at which new nodes are noticed, and at which a failed question is repeated.
+	driftRetry = time.Second
+)
+
+// DiagnosisServer returns the API for data that only the nodes have. The daemon also serves it on the local socket.
+func (m *Manager) DiagnosisServer() pb.DiagnosisServer { return diagnosisServer{m: m} }
+
+type diagnosisServer struct {
+	pb.UnimplementedDiagnosisServer
+	m *Manager
+}
+
+func (s diagnosisServer) TraceTask(ctx context.Context, req *pb.TraceTaskRequest) (*pb.TraceResult, error) {
+	if err := trace.ParseTarget(req.GetTo()); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := s.m.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	v := s.m.View()
+	t, rejection := v.FindTask(req.GetTask())
+	if rejection != nil {
+		return nil, controlapi.Rejection(state.Result{Err: rejection})
+	}
+	n, ok := v.Node(t.Node)
+	if !ok {
+		return nil, status.Errorf(codes.FailedPrecondition, "task %s is on no node", t.Name())
+	}
+	if n.Status.State != swarmnet.NodeReady {
+		return nil, status.Errorf(codes.Unavailable, "node %s is %s: run `swarmnet trace` there", n.Name(), n.Status.State)
+	}
+	ask, done := s.m.askNodes()
+	defer done()
+	a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Trace{
+		Trace: &pb.TraceRequest{From: string(t.ID), To: req.GetTo()},
+	}})
+	return a.GetTrace(), err
+}
+
+func (s diagnosisServer) WatchDrift(_ *pb.WatchDriftRequest, stream pb.Diagnosis_WatchDriftServer) error {
+	ask, done := s.m.askNodes()
+	defer done()
+	var followers sync.WaitGroup
+	defer followers.Wait()
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	changes, followed := make(chan *pb.NodeDrift), map[swarmnet.NodeID]bool{}
+	look := time.NewTimer(0)
+	defer look.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
+		case d := <-changes:
+			if err := stream.Send(d); err != nil {
+				return err
+			}
+		case <-look.C:
+			look.Reset(driftRetry)
+			for n := range s.m.View().Nodes() {
+				if !followed[n.ID] {
+					followed[n.ID] = true
+					followers.Go(func() { s.followDrift(ctx, ask, n.ID, changes) })
+				}
+			}
+		}
+	}
+}
+
+// followDrift sends the drift of a node whenever it has changed, until ctx ends or the node is removed.
+func (s diagnosisServer) followDrift(ctx context.Context, ask askFunc, id swarmnet.NodeID, to chan<- *pb.NodeDrift) {
+	var last *pb.NodeDrift
+	for ctx.Err() == nil {
+		n, ok := s.m.View().Node(id)
+		if !ok {
+			return
+		}
+		if n.Status.State != swarmnet.NodeReady {
+			wait(ctx, nil, driftRetry)
+			continue
+		}
+		q := &pb.DriftQuestion{Wait: last != nil && last.GetError() == ""}
+		if events := last.GetEvents(); len(events) > 0 {
+			q.Newest = events[len(events)-1].GetAt()
+		}
+		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Drift{Drift: q}})
+		now := &pb.NodeDrift{Node: string(id), Repaired: a.GetDrift().GetRepaired(), Events: a.GetDrift().GetEvents()}
+		pause := driftPause
+		if err != nil {
+			now.Error, pause = status.Convert(err).Message(), driftRetry
+		}
+		if !proto.Equal(now, last) {
+			select {
+			case to <- now:
+			case <-ctx.Done():
+			}
+		}
+		last = now
+		wait(ctx, nil, pause)
+	}
+}
