@@ -58,6 +58,7 @@ type Agent struct {
 	applied                 atomic.Uint64 // the newest revision that has been applied
 	lookAgain               atomic.Bool   // plan must read the state of the host, too
 	drifts                  drifts
+	passes                  passes
 	swept                   sync.Once // runs once on an idle node
 	cutOff                  cutOffNodes
 	failing                 failures
@@ -134,19 +135,23 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
+		Durations: &a.passes.sandboxes,
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe,
+		Trace: a.answerTrace, Drift: a.answerDrift,
 	})
 	a.planned = a.session.Read().Set // the last one of the previous daemon
 	a.fabric = reconcile.New(reconcile.Config[overlay.Desired]{
 		Name: "networks", Apply: a.applyFabric, Slot: a.fabricRate.Slot, Equal: overlay.Desired.Equal,
 		Resync: cfg.resync, Single: true, Drift: a.driftOf(swarmnet.PartNetworks, ""), Done: a.planAgain(), Logger: cfg.Logger,
+		Durations: &a.passes.networks,
 	})
 	a.mesh = reconcile.New(reconcile.Config[ingress.Mesh]{
 		Name: "published ports", Apply: a.applyMesh, Equal: ingress.Mesh.Equal,
 		Resync: cfg.resync, Single: true, Drift: a.driftOf(swarmnet.PartPorts, ""), Done: a.planAgain(), Logger: cfg.Logger,
+		Durations: &a.passes.ports,
 	})
 	a.firewall = reconcile.New(reconcile.Config[struct{}]{
 		Name:   "the way through other firewalls",
@@ -154,6 +159,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Equal:  func(_, _ struct{}) bool { return true },
 		Resync: cfg.resync, Single: true, MinRetry: time.Second,
 		Drift: a.driftOf(swarmnet.PartFirewall, ""), Done: a.planAgain(), Logger: cfg.Logger,
+		Durations: &a.passes.firewall,
 	})
 	return a
 }

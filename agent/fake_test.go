@@ -24,6 +24,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
+	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
@@ -171,6 +172,7 @@ type fakeResolver struct{ *host }
 func (f fakeResolver) Run(ctx context.Context) error       { <-ctx.Done(); return nil }
 func (f fakeResolver) Update(*changes.Step)                {}
 func (f fakeResolver) Files(desired.Task) (string, string) { return "", "" }
+func (f fakeResolver) Stats() dns.Stats                    { return dns.Stats{} }
 func (f fakeResolver) Refused() map[swarmnet.TaskID]uint64 { return nil }
 func (f fakeResolver) Reconfigure(desired.Task)            {}
 func (f fakeResolver) Detach(id swarmnet.TaskID)           { f.do("", func() { delete(f.attached, id) }) }

@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/runner"
+	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
@@ -93,4 +94,5 @@ type resolver interface {
 	Update(to *changes.Step)
 	// Refused returns how many queries of each attached task were refused because too many were in progress.
 	Refused() map[swarmnet.TaskID]uint64
+	Stats() dns.Stats
 }

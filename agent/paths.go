@@ -99,7 +99,7 @@ func (a *Agent) probeDue(ctx context.Context, table *pathmtu.Table, net pathNet,
 		case errs[i] == nil || errors.Is(errs[i], pathmtu.ErrSilent):
 			table.Note(p, sizes[i], time.Now())
 		default:
-			a.cfg.Logger.Debug("a way is not probed", "node", p.Node, "err", errs[i]) // it is retried soon, because the fabric may not exist yet
+			a.cfg.Logger.Debug("a way is not probed", "peer", p.Node, "err", errs[i]) // it is retried soon, because the fabric may not exist yet
 		}
 	}
 }

@@ -75,6 +75,8 @@ func (r *dnsResolver) Reconfigure(t desired.Task) {
 
 func (r *dnsResolver) Detach(id swarmnet.TaskID) { r.srv.Detach(string(id)) }
 
+func (r *dnsResolver) Stats() dns.Stats { return r.srv.Stats() }
+
 func (r *dnsResolver) Refused() map[swarmnet.TaskID]uint64 {
 	out := map[swarmnet.TaskID]uint64{}
 	for id, n := range r.srv.Refused() {

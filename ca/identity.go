@@ -209,6 +209,12 @@ func (id *Identity) RenewIn(now time.Time, since time.Duration) time.Duration {
 	return max(wait, 0)
 }
 
+// RootValidity returns the times at which the root certificate becomes valid and expires.
+func (id *Identity) RootValidity() (start, expiry time.Time) {
+	root := id.now.Load().root
+	return root.NotBefore, root.NotAfter
+}
+
 // RootCert returns the trusted root certificate, PEM.
 func (id *Identity) RootCert() []byte { return encodeCert(id.now.Load().root.Raw) }
 

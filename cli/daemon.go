@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/daemon"
+	"github.com/swarmnet/swarmnet/internal/logkeys"
 	"github.com/swarmnet/swarmnet/internal/procs"
 	"github.com/swarmnet/swarmnet/internal/timerslack"
 	"github.com/swarmnet/swarmnet/internal/version"
@@ -63,6 +64,8 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.AdvertiseAddr, "advertise-addr", "", "HOST[:PORT] at which other nodes reach this one (default: the host's address, if it has only one)")
 	fl.StringVar(&f.c.DataPathAddr, "data-path-addr", "", "local address for VXLAN traffic (default: the advertised one)")
 	fl.StringArrayVar(&f.c.ManagerAddrs, "manager-addr", nil, "HOST[:PORT] of a manager, if the known ones have new addresses; repeatable")
+	fl.StringVar(&f.c.MetricsAddr, "metrics-addr", daemon.DefaultMetricsAddr,
+		"[ADDRESS]:PORT for /metrics, /healthz and /readyz; empty turns them off")
 	fl.IntVar(&f.c.GossipPort, "gossip-port", 7946, "TCP and UDP port for gossip")
 	fl.StringVar(&f.c.Balancer, "balancer", "auto", "load balancer: auto, ipvs or nft")
 	fl.StringVar(&f.c.IPVSScheduler, "ipvs-scheduler", "", "scheduler of IPVS: rr, wrr, lc, sh or mh (default rr)")
@@ -83,9 +86,9 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	opts := &slog.HandlerOptions{Level: l}
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(w, opts)), nil
+		return slog.New(logkeys.Unique(slog.NewTextHandler(w, opts))), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(w, opts)), nil
+		return slog.New(logkeys.Unique(slog.NewJSONHandler(w, opts))), nil
 	}
 	return nil, fmt.Errorf("--log-format %q: text or json is wanted", format)
 }

@@ -26,6 +26,8 @@ type Config struct {
 	AdvertiseAddr string
 	// DataPathAddr is the underlay address of VXLAN traffic; default: the advertised host.
 	DataPathAddr string
+	// MetricsAddr is the ADDRESS:PORT of /metrics, /healthz and /readyz. If it is empty, they are not served.
+	MetricsAddr string
 	// ManagerAddrs are HOST[:PORT] of managers to try in addition to the known ones.
 	ManagerAddrs []string
 	GossipPort   int    // default 7946

@@ -83,6 +83,10 @@ func Run(ctx context.Context, cfg Config) error {
 		d.log.Warn("cannot tell whether this node was removed from a cluster", "err", err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
+	if err := d.startHTTP(ctx, g); err != nil {
+		l.Close()
+		return err
+	}
 	g.Go(func() error { return d.runMembers(ctx) })
 	g.Go(func() error { return serve(ctx, d.localServer(), l) })
 	return g.Wait()
@@ -192,27 +196,19 @@ func (d *daemon) localServer() *grpc.Server {
 	s := grpc.NewServer(append(opts, grpc.MaxRecvMsgSize(manager.MaxMessage))...)
 	pb.RegisterLocalServer(s, &localServer{d: d})
 	pb.RegisterRecoveryServer(s, recoveryServer{d: d})
-	s.RegisterService(dynamicDesc(pb.Control_ServiceDesc, func() (any, error) {
-		m, err := d.manager()
-		if err != nil {
-			return nil, err
-		}
-		return m.ControlServer(), nil
-	}), nil)
-	s.RegisterService(dynamicDesc(pb.CA_ServiceDesc, func() (any, error) {
-		m, err := d.manager()
-		if err != nil {
-			return nil, err
-		}
-		return m.CAServer(), nil
-	}), nil)
-	s.RegisterService(dynamicDesc(pb.Archive_ServiceDesc, func() (any, error) {
-		m, err := d.manager()
-		if err != nil {
-			return nil, err
-		}
-		return m.ArchiveServer(), nil
-	}), nil)
+	ofManager := func(desc grpc.ServiceDesc, server func(*manager.Manager) any) {
+		s.RegisterService(dynamicDesc(desc, func() (any, error) {
+			m, err := d.manager()
+			if err != nil {
+				return nil, err
+			}
+			return server(m), nil
+		}), nil)
+	}
+	ofManager(pb.Control_ServiceDesc, func(m *manager.Manager) any { return m.ControlServer() })
+	ofManager(pb.CA_ServiceDesc, func(m *manager.Manager) any { return m.CAServer() })
+	ofManager(pb.Archive_ServiceDesc, func(m *manager.Manager) any { return m.ArchiveServer() })
+	ofManager(pb.Diagnosis_ServiceDesc, func(m *manager.Manager) any { return m.DiagnosisServer() })
 	manager.ServeStandard(s, func(service string) (serving, known bool) {
 		if service == pb.Control_ServiceDesc.ServiceName {
 			m, err := d.manager()

@@ -30,6 +30,7 @@ func (m *Manager) followLeadership(ctx context.Context, node *raftnode.Node) err
 		case <-ctx.Done():
 			return end()
 		case change := <-node.Leadership():
+			m.replica.counters.noteLeader(change)
 			if err := end(); err != nil {
 				return err
 			}

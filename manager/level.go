@@ -132,11 +132,11 @@ func (m *Manager) raiseLevel(ctx context.Context, view *state.State, st raftnode
 	}
 	if _, err := m.Propose(ctx, "leader", state.RaiseLevel{Level: level}); err != nil {
 		if ctx.Err() == nil {
-			m.log.Warn("cannot raise the cluster's feature level yet", "level", level, "error", err)
+			m.log.Warn("cannot raise the cluster's feature level yet", "feature-level", level, "error", err)
 		}
 		return
 	}
-	m.log.Info("raised the feature level of the cluster, because all managers support it", "level", level)
+	m.log.Info("raised the feature level of the cluster, because all managers support it", "feature-level", level)
 }
 
 // LevelHeldBy returns the managers that keep the cluster's feature level below the highest one of this version. Only the

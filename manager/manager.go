@@ -151,7 +151,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	carrier := transport.New(transport.Config{ClusterID: cluster, Self: self, Dial: m.dialMember, Epoch: m.epoch, Refused: m.checkRefusal, Logger: m.log})
 	node, err := raftnode.Open(raftnode.Config{
 		ID: self.ID, NodeID: self.NodeID, Addr: self.Addr, ClusterID: cluster,
-		FS: m.cfg.FS, Dir: s.raftDir(m.cfg.DataDir), Key: s.Key,
+		FS: timedFS{m.cfg.FS, &m.replica.counters.syncs}, Dir: s.raftDir(m.cfg.DataDir), Key: s.Key,
 		StateMachine: m.replica, Transport: carrier, Logger: m.log, Bootstrap: s.Bootstrap, Peers: s.peers,
 		HeartbeatTicks: 3, // each heartbeat wakes every manager, which is a third of the load of idle ones
 		AuditEvery:     m.cfg.auditEvery, Build: version.Version + " " + version.Commit,
@@ -223,6 +223,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	pb.RegisterCAServer(s, m.ca)
 	pb.RegisterControlServer(s, m.control)
 	pb.RegisterArchiveServer(s, m.ArchiveServer())
+	pb.RegisterDiagnosisServer(s, m.DiagnosisServer())
 	pb.RegisterDispatcherServer(s, m.dispatcher)
 	pb.RegisterRaftMembershipServer(s, membershipServer{m: m})
 	pb.RegisterRaftServer(s, raft)

@@ -70,7 +70,9 @@ func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, actor str
 func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, data []byte) ([]state.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+	start := time.Now()
 	v, err := node.Propose(ctx, data)
+	m.replica.counters.noteProposal(start, err)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,8 @@ const (
 type replica struct {
 	now     atomic.Pointer[state.State]
 	changes *ring[state.Event]
+
+	counters counters
 }
 
 func newReplica() *replica {
@@ -54,6 +56,7 @@ func (r *replica) Apply(entries []raftnode.Entry) ([]any, error) {
 		out[i] = results
 		for _, c := range changes {
 			upTo = c.Revision
+			r.counters.noteChange(c)
 			if !c.Acknowledgement() {
 				events = append(events, ringEntry[state.Event]{c.Revision, c.Event()})
 			}

@@ -128,9 +128,9 @@ func (m *Manager) removeMember(ctx context.Context, p raftnode.Member) {
 		}
 		return
 	}
-	m.log.Info("removing a manager from the group", "node", p.NodeID)
+	m.log.Info("removing a manager from the group", "peer", p.NodeID)
 	if err := node.Remove(ctx, p.ID); err != nil {
-		m.log.Warn("cannot remove a manager from the group yet", "node", p.NodeID, "error", err)
+		m.log.Warn("cannot remove a manager from the group yet", "peer", p.NodeID, "error", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/plan"
 	"github.com/swarmnet/swarmnet/internal/pulse"
 )
@@ -37,6 +38,8 @@ type Config[D any] struct {
 	Drift func(lines []string)
 	// MinRetry and MaxRetry limit the back-off after a failure. If they are 0, 20 ms and 5 s are used.
 	MinRetry, MaxRetry time.Duration
+	// Durations counts the duration of each attempt. It may be nil.
+	Durations *metrics.Histogram
 	// Done is called after each attempt. It must not block.
 	Done   func(Status)
 	Logger *slog.Logger
@@ -161,7 +164,9 @@ func (l *Loop[D]) step(ctx context.Context) time.Duration {
 		return l.next(was)
 	}
 	ctx, changes := plan.Follow(ctx)
+	start := time.Now()
 	err := l.apply(ctx, desired)
+	l.cfg.Durations.Since(start)
 	if ctx.Err() != nil {
 		return 0
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/metrics"
 )
 
 // Config has the parts of a node that its runners use.
@@ -28,6 +29,8 @@ type Config struct {
 	Hears func() bool
 	// Hostname is the host's.
 	Hostname string
+	// Durations counts the duration of each pass over a sandbox. It may be nil.
+	Durations *metrics.Histogram
 	// Resync is the interval at which a sandbox is checked.
 	Resync time.Duration
 	Logger *slog.Logger

@@ -49,7 +49,7 @@ func newNetwork(ctx context.Context, all *Runners, id swarmnet.TaskID, label str
 	var was reconcile.Status
 	n.loop = reconcile.New(reconcile.Config[netWant]{
 		Name: "sandbox " + swarmnet.ShortID(id), Apply: n.apply, Slot: n.slot, Equal: func(a, b netWant) bool { return a.change == b.change },
-		Resync: n.cfg.Resync, Drift: n.cfg.Node.Drift(label, id), Logger: n.cfg.Logger,
+		Resync: n.cfg.Resync, Drift: n.cfg.Node.Drift(label, id), Durations: n.cfg.Durations, Logger: n.cfg.Logger,
 		Done: func(st reconcile.Status) {
 			n.note(st.Err)
 			if st.Applied != 0 && was.Applied == 0 || (st.Err == nil) != (was.Err == nil) {

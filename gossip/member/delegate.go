@@ -130,11 +130,11 @@ func (m *Member) noteMember(n *memberlist.Node, alive bool) {
 	m.reachable()
 	switch {
 	case alive && (was == nil || !was.alive):
-		m.log.Info("gossip member joined", "node", id, "addr", nodeAddr(n))
+		m.log.Info("gossip member joined", "peer", id, "addr", nodeAddr(n))
 		m.greet(id)
 		signal(m.contact)
 	case !alive && was != nil && was.alive:
-		m.log.Info("gossip member lost", "node", id, "addr", nodeAddr(n))
+		m.log.Info("gossip member lost", "peer", id, "addr", nodeAddr(n))
 		signal(m.contact)
 	}
 	m.invalidateView()

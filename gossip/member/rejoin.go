@@ -73,7 +73,7 @@ func (m *Member) contactSome(ctx context.Context, list *memberlist.Memberlist, a
 				return
 			}
 			if _, err := list.Join([]string{string(p.NodeID) + "/" + p.GossipAddr.String()}); err != nil {
-				m.log.Debug("gossip peer not reached", "node", p.NodeID, "addr", p.GossipAddr, "err", err)
+				m.log.Debug("gossip peer not reached", "peer", p.NodeID, "addr", p.GossipAddr, "err", err)
 			}
 		})
 	}

@@ -101,12 +101,12 @@ func (s *Server) Session(stream pb.Dispatcher_SessionServer) error {
 	if err := ss.open(ctx, desc, hello.GetEpoch()); err != nil {
 		return err
 	}
-	s.cfg.Logger.Info("session opened", "node", node, "epoch", ss.feed.Epoch)
+	s.cfg.Logger.Info("session opened", "peer", node, "epoch", ss.feed.Epoch)
 	err = ss.run(ctx)
 	if cause := context.Cause(ctx); cause != nil && stream.Context().Err() == nil {
 		err = cause
 	}
-	s.cfg.Logger.Info("session ended", "node", node, "epoch", ss.feed.Epoch, "reason", err)
+	s.cfg.Logger.Info("session ended", "peer", node, "epoch", ss.feed.Epoch, "reason", err)
 	return err
 }
 
@@ -204,6 +204,6 @@ func (s *Server) close(ctx context.Context, n swarmnet.Node) {
 	s.mu.Unlock()
 	close(placeholder.done)
 	if err != nil && ctx.Err() == nil {
-		s.cfg.Logger.Warn("cannot close a session yet", "node", n.ID, "error", err)
+		s.cfg.Logger.Warn("cannot close a session yet", "peer", n.ID, "error", err)
 	}
 }

@@ -63,7 +63,7 @@ func (c *core) applyChange(e *pb.Entry) error {
 		c.conf = c.raw.ApplyConfChange(cc)
 		c.storage.setConfIndex(e.GetIndex())
 		c.forgetAddr(ch.peer.ID)
-		c.cfg.Logger.Info("raft members changed", "change", cc.GetType().String(), "member", fmt.Sprintf("%x", cc.GetNodeId()), "node", ch.peer.NodeID, "addr", ch.peer.Addr)
+		c.cfg.Logger.Info("raft members changed", "change", cc.GetType().String(), "member", fmt.Sprintf("%x", cc.GetNodeId()), "peer", ch.peer.NodeID, "addr", ch.peer.Addr)
 		if ch.peer.ID == c.cfg.ID {
 			c.removed = cc.GetType() == pb.ConfChangeRemoveNode
 		}

@@ -1,0 +1,41 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// startHTTP opens the configured HTTP listeners and serves them in g. After an error, nothing is open or running.
+func (d *daemon) startHTTP(ctx context.Context, g *errgroup.Group) error {
+	metrics, err := d.cfg.listenMetrics()
+	if err != nil {
+		return err
+	}
+	if metrics != nil {
+		g.Go(func() error { return d.serveMetrics(ctx, metrics) })
+	}
+	return nil
+}
+
+// listenHTTP listens on the address of a flag. If the address is empty, it returns nil.
+func listenHTTP(flag, addr string) (net.Listener, error) {
+	if addr == "" {
+		return nil, nil
+	}
+	host, port, err := splitHostPort(addr, 0)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	if port == 0 {
+		return nil, fmt.Errorf("%s: %q is not ADDRESS:PORT", flag, addr)
+	}
+	l, err := net.Listen("tcp", listenOn(host, port))
+	if err != nil {
+		return nil, fmt.Errorf("%s: cannot listen on %s (%w): choose another address", flag, addr, errors.Unwrap(err))
+	}
+	return l, nil
+}

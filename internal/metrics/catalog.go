@@ -1,0 +1,144 @@
+package metrics
+
+import "strings"
+
+// Metric is an index of Catalog.
+type Metric int
+
+const (
+
+	// Metrics of every node.
+
+	BuildInfo Metric = iota
+	NodeInfo
+	AgentConnected
+	ReconcileDuration
+	ReconcileFailures
+	DriftRepaired
+	Sandboxes
+	PortsDegraded
+	GossipMembers
+	PathMTU
+	DNSQueries
+	PacketsDropped
+	CertificateExpiry
+	CertificateStart
+
+	// Metrics of managers.
+
+	RaftIsLeader
+	RaftHasQuorum
+	RaftLeaderChanges
+	RaftAppliedIndex
+	RaftProposalDuration
+	RaftSyncDuration
+	RaftDiskFull
+	TaskStartDuration
+
+	// Metrics of the leader.
+
+	ClusterNodes
+	ServiceTasksDesired
+	ServiceTasks
+	ServiceUpdatePaused
+	NetworkAddresses
+
+	// Metrics of the process.
+
+	processStart
+	processCPU
+	processResident
+	processFiles
+	processMaxFiles
+	goGoroutines
+	goThreads
+	goHeap
+	goAllocated
+)
+
+// Description describes a metric.
+type Description struct {
+	Name, Type string
+	Labels     string // names, separated by spaces
+	Help       string
+}
+
+// LabelNames returns the names of the labels.
+func (d Description) LabelNames() []string { return strings.Fields(d.Labels) }
+
+// Catalog describes all metrics. Users' alerts rely on the names and labels, so they must not change. No label may name
+// a task, an endpoint or a client, because their number has no bound.
+var Catalog = [...]Description{
+	BuildInfo: {"swarmnet_build_info", "gauge", "version goversion",
+		"Always 1. The labels describe the program."},
+	NodeInfo: {"swarmnet_node_info", "gauge", "node_id cluster_id hostname role balancer",
+		"Always 1. The labels describe the node. Outside a cluster, the ids and the role are empty."},
+	AgentConnected: {"swarmnet_agent_connected", "gauge", "",
+		"1 if the node has a session with a manager. Absent outside a cluster."},
+	ReconcileDuration: {"swarmnet_reconcile_duration_seconds", "histogram", "part",
+		"Duration of a pass over the kernel state: networks, ports, firewall or sandboxes."},
+	ReconcileFailures: {"swarmnet_reconcile_failures", "gauge", "part",
+		"Failed passes since the last successful one."},
+	DriftRepaired: {"swarmnet_drift_repaired_total", "counter", "",
+		"Kernel objects that the node has repaired after another program changed them."},
+	Sandboxes: {"swarmnet_sandboxes", "gauge", "state",
+		"Sandboxes on the node, including those of tasks."},
+	PortsDegraded: {"swarmnet_ports_degraded", "gauge", "",
+		"Ports that the node cannot publish because other programs use them."},
+	GossipMembers: {"swarmnet_gossip_members", "gauge", "state",
+		"Other nodes, as the gossip sees them: alive, suspect, dead or unknown."},
+	PathMTU: {"swarmnet_path_mtu_bytes", "gauge", "",
+		"Largest packet that reaches every other node. Absent until it is measured."},
+	DNSQueries: {"swarmnet_dns_queries_total", "counter", "result",
+		"DNS queries of sandboxes: local, forwarded, refused or malformed. Failed ones also count as forwarded."},
+	PacketsDropped: {"swarmnet_network_packets_dropped_total", "counter", "network direction",
+		"Packets dropped by a network's bridge and VXLAN device: receive or transmit."},
+	CertificateExpiry: {"swarmnet_certificate_expiry_timestamp_seconds", "gauge", "which",
+		"End of the validity of a certificate: node or root."},
+	CertificateStart: {"swarmnet_certificate_start_timestamp_seconds", "gauge", "which",
+		"Time at which a certificate was issued."},
+	RaftIsLeader: {"swarmnet_raft_is_leader", "gauge", "",
+		"1 if this manager is the leader."},
+	RaftHasQuorum: {"swarmnet_raft_has_quorum", "gauge", "",
+		"1 if this manager runs and knows a leader."},
+	RaftLeaderChanges: {"swarmnet_raft_leader_changes_total", "counter", "",
+		"Elections of a leader that this manager has seen."},
+	RaftAppliedIndex: {"swarmnet_raft_applied_index", "gauge", "",
+		"Index of the last applied log entry."},
+	RaftProposalDuration: {"swarmnet_raft_proposal_duration_seconds", "histogram", "result",
+		"Time from the proposal of a change until this manager has applied it: ok or error."},
+	RaftSyncDuration: {"swarmnet_raft_sync_duration_seconds", "histogram", "",
+		"Duration of an fsync of the log or of a snapshot."},
+	RaftDiskFull: {"swarmnet_raft_disk_full", "gauge", "",
+		"1 if the disk has no room for the log."},
+	TaskStartDuration: {"swarmnet_task_start_duration_seconds", "histogram", "",
+		"Time from the creation of a task until it runs, without its restart delay. Only the leader counts."},
+	ClusterNodes: {"swarmnet_cluster_nodes", "gauge", "role state availability",
+		"Nodes of the cluster."},
+	ServiceTasksDesired: {"swarmnet_service_tasks_desired", "gauge", "service",
+		"Tasks that should run."},
+	ServiceTasks: {"swarmnet_service_tasks", "gauge", "service state",
+		"Tasks, without those that are stopped or replaced. The state running is present even if it is 0."},
+	ServiceUpdatePaused: {"swarmnet_service_update_paused", "gauge", "service",
+		"1 if an update or a rollback has failed and waits for a user."},
+	NetworkAddresses: {"swarmnet_network_addresses", "gauge", "network state",
+		"Addresses for automatic allocation in a network's fullest subnet: free or used."},
+	processStart: {"process_start_time_seconds", "gauge", "",
+		"Time at which the daemon started."},
+	processCPU: {"process_cpu_seconds_total", "counter", "",
+		"Processor time of the daemon."},
+	processResident: {"process_resident_memory_bytes", "gauge", "",
+		"Resident memory of the daemon."},
+	processFiles: {"process_open_fds", "gauge", "",
+		"Open file descriptors."},
+	processMaxFiles: {"process_max_fds", "gauge", "",
+		"Limit of open file descriptors."},
+	goGoroutines: {"go_goroutines", "gauge", "",
+		"Goroutines."},
+	goThreads: {"go_threads", "gauge", "",
+		"Threads of the Go runtime."},
+	goHeap: {"go_memstats_heap_alloc_bytes", "gauge", "",
+		"Memory of heap objects."},
+	goAllocated: {"go_memstats_alloc_bytes_total", "counter", "",
+		"Memory that was allocated on the heap."},
+}

@@ -1,0 +1,31 @@
+package ipam
+
+import (
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Usage counts the used and the free addresses among those that a subnet allocates automatically. held are distinct
+// addresses of any subnet. The results are floats because an IPv6 subnet may have 2^64 addresses or more.
+func Usage(sub swarmnet.Subnet, held []netip.Addr) (used, free float64) {
+	pool, _ := bounds(sub).Prefix()
+	reserved := map[netip.Addr]bool{}
+	special := []netip.Addr{sub.Prefix.Addr(), netipx.PrefixLastIP(sub.Prefix), sub.Gateway}
+	for _, a := range slices.AppendSeq(special, maps.Values(sub.Aux)) {
+		if pool.Contains(a) && !Usable(sub, a) {
+			reserved[a] = true
+		}
+	}
+	for _, a := range held {
+		if pool.Contains(a) && !reserved[a] {
+			used++
+		}
+	}
+	return used, math.Ldexp(1, pool.Addr().BitLen()-pool.Bits()) - float64(len(reserved)) - used
+}

@@ -1,0 +1,162 @@
+package manager
+
+import (
+	"math"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// counters has the metrics that cannot be computed from the state.
+type counters struct {
+	proposed, notProposed, syncs, taskStarts metrics.Histogram
+
+	elections atomic.Uint64
+	term      uint64      // the last term with a known leader; used only by noteLeader
+	leading   atomic.Bool // this manager leads and has applied the entries of earlier terms
+}
+
+func (c *counters) noteLeader(change raftnode.LeaderChange) {
+	c.leading.Store(change.IsLeader)
+	if change.Leader != 0 && change.Term != c.term {
+		c.term = change.Term
+		c.elections.Add(1)
+	}
+}
+
+func (c *counters) noteProposal(start time.Time, err error) {
+	if err == nil {
+		c.proposed.Since(start)
+	} else {
+		c.notProposed.Since(start)
+	}
+}
+
+// noteChange counts a task that has begun to run. Only the leader counts, so that a replayed log adds nothing.
+func (c *counters) noteChange(change state.Change) {
+	t, ok := change.After.(swarmnet.Task)
+	if !ok || t.Status.State != swarmnet.TaskRunning || t.Standalone() || !c.leading.Load() {
+		return
+	}
+	if before, ok := change.Before.(swarmnet.Task); ok && before.Status.State < swarmnet.TaskRunning {
+		c.taskStarts.Observe(min(change.At.Sub(t.Meta.CreatedAt), change.At.Sub(t.NotBefore)))
+	}
+}
+
+// Collect adds the metrics of this manager. Only the leader adds those of the cluster, so that sums are correct.
+func (m *Manager) Collect(s *metrics.Scrape) {
+	raft, c := m.Raft(), &m.replica.counters
+	s.AddBool(metrics.RaftIsLeader, raft.IsLeader)
+	s.AddBool(metrics.RaftHasQuorum, raft.Leader != 0)
+	s.AddBool(metrics.RaftDiskFull, raft.DiskFull)
+	s.Add(metrics.RaftAppliedIndex, float64(raft.Applied))
+	s.Add(metrics.RaftLeaderChanges, float64(c.elections.Load()))
+	s.AddHistogram(metrics.RaftProposalDuration, &c.proposed, "ok")
+	s.AddHistogram(metrics.RaftProposalDuration, &c.notProposed, "error")
+	s.AddHistogram(metrics.RaftSyncDuration, &c.syncs)
+	s.AddHistogram(metrics.TaskStartDuration, &c.taskStarts)
+	if raft.IsLeader && c.leading.Load() {
+		v := m.View()
+		collectNodes(s, v)
+		collectServices(s, v)
+		collectNetworks(s, v)
+	}
+}
+
+func collectNodes(s *metrics.Scrape, v *state.State) {
+	type group struct {
+		role         swarmnet.Role
+		state        swarmnet.NodeState
+		availability swarmnet.Availability
+	}
+	count := map[group]float64{}
+	for n := range v.Nodes() {
+		count[group{n.Spec.Role, n.Status.State, n.Spec.Availability}]++
+	}
+	for role := range swarmnet.RoleManager + 1 {
+		for st := range swarmnet.NodeDown + 1 {
+			for a := range swarmnet.AvailabilityDrain + 1 {
+				s.Add(metrics.ClusterNodes, count[group{role, st, a}], role.String(), st.String(), a.String())
+			}
+		}
+	}
+}
+
+func collectServices(s *metrics.Scrape, v *state.State) {
+	for service := range v.Services() {
+		if service.Removing {
+			continue
+		}
+		name, update := service.Spec.Name, service.Update.State
+		tasks := slices.Collect(v.TasksByService(service.ID))
+		s.Add(metrics.ServiceTasksDesired, float64(orchestrator.Status(service, tasks, nil).Desired), name)
+		paused := update == swarmnet.UpdatePaused || update == swarmnet.UpdateRollbackPaused
+		s.AddBool(metrics.ServiceUpdatePaused, paused, name)
+		count := map[swarmnet.TaskState]float64{}
+		for _, t := range tasks {
+			if t.Desired <= swarmnet.DesireRunning {
+				count[t.Status.State]++
+			}
+		}
+		for st := range swarmnet.TaskOrphaned + 1 {
+			if count[st] > 0 || st == swarmnet.TaskRunning {
+				s.Add(metrics.ServiceTasks, count[st], name, st.String())
+			}
+		}
+	}
+}
+
+func collectNetworks(s *metrics.Scrape, v *state.State) {
+	for n := range v.Networks() {
+		if len(n.Subnets) == 0 {
+			continue
+		}
+		var held []netip.Addr
+		for a := range v.Addresses(n.ID) {
+			held = append(held, a)
+		}
+		used, free := 0.0, math.Inf(1)
+		for _, sub := range n.Subnets {
+			if u, f := ipam.Usage(sub, held); f < free {
+				used, free = u, f
+			}
+		}
+		s.Add(metrics.NetworkAddresses, used, n.Spec.Name, "used")
+		s.Add(metrics.NetworkAddresses, free, n.Spec.Name, "free")
+	}
+}
+
+// timedFS measures the fsyncs of its files.
+type timedFS struct {
+	vfs.FS
+	syncs *metrics.Histogram
+}
+
+func (fs timedFS) Create(name string) (vfs.File, error) { return fs.timed(fs.FS.Create(name)) }
+func (fs timedFS) Open(name string) (vfs.File, error)   { return fs.timed(fs.FS.Open(name)) }
+
+func (fs timedFS) timed(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return timedFile{f, fs.syncs}, nil
+}
+
+type timedFile struct {
+	vfs.File
+	syncs *metrics.Histogram
+}
+
+func (f timedFile) Sync() error {
+	defer f.syncs.Since(time.Now())
+	return f.File.Sync()
+}
