@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/userns"
 )
 
@@ -101,6 +102,7 @@ func (l *Lab) startSupervisor(ctx context.Context, c Config) error {
 	}
 	child.Close()
 	l.rec = record{PID: cmd.Process.Pid, Start: startTime(cmd.Process.Pid), Binary: c.Binary, Underlay: c.Underlay, DaemonArgs: c.daemonArgs()}
+	l.rec.Cgroup = cgroup.Own()
 	go cmd.Wait() //nolint:errcheck // reaps the supervisor if it ends first
 	if err := l.rec.save(l.dir); err != nil {
 		return err
@@ -195,6 +197,9 @@ func Down(name string) error {
 	}
 	if rec, ok := loadRecord(dir); ok {
 		if err := rec.end(startTimeout); err != nil {
+			return err
+		}
+		if err := removeAllCgroups(rec.Cgroup, dir); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
 // record describes the supervisor of a lab. It is stored in the lab's directory.
@@ -25,6 +27,8 @@ type record struct {
 	Underlay
 	// DaemonArgs are the arguments that all daemons have in common.
 	DaemonArgs []string
+	// Cgroup is the cgroup in which the lab was started.
+	Cgroup cgroup.Group
 }
 
 func recordPath(dir string) string { return filepath.Join(dir, "lab.json") }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
 // Names of the hidden commands that start the lab's own processes.
@@ -220,7 +222,7 @@ func (s *supervisor) hold(c channel) {
 			s.kill(name, n) //nolint:errcheck // the kernel kills the rest when this process ends
 		}
 	}
-	if err := os.RemoveAll(s.Dir); err != nil {
+	if err := errors.Join(removeAllCgroups(cgroup.Own(), s.Dir), os.RemoveAll(s.Dir)); err != nil {
 		fmt.Fprintf(os.Stderr, "cannot remove the lab's files: %v\n", err)
 	}
 	s.listener.Close() // ends serve, and with it this process and all others
@@ -297,7 +299,8 @@ func (s *supervisor) kill(name string, n *node) error {
 		return fmt.Errorf("%s does not die: one of its processes is stuck in the kernel", name)
 	}
 	n.pid = 0
-	return s.links.remove(name) // at once, because the kernel deletes the namespace with a delay
+	// The link goes at once, because the kernel deletes the namespace with a delay.
+	return errors.Join(s.links.remove(name), removeCgroups(cgroup.Own(), s.Dir, name))
 }
 
 // connect adds a node's port to the underlay switch or removes it. The node's interface keeps its carrier, so the
