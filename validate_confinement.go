@@ -124,7 +124,7 @@ func (m Mount) Validate() error {
 		return fmt.Errorf("mount type %s does not exist: tmpfs and bind do", m.Type)
 	case !plain(m.Target) || m.Target == "/":
 		return fmt.Errorf("mount target %q is not possible: an absolute path such as /tmp is wanted", m.Target)
-	case m.Target == "/dev" || strings.HasPrefix(m.Target+"/", "/proc/"):
+	case m.Target == "/dev" && m.Type == MountTmpfs || strings.HasPrefix(m.Target+"/", "/proc/"):
 		return fmt.Errorf("mount target %s is not possible: a task has its own /dev and /proc", m.Target)
 	case m.Type == MountBind && !plain(m.Source):
 		return fmt.Errorf("mount source %q is not possible: an absolute path on the node is wanted", m.Source)

@@ -108,7 +108,9 @@ func New(cfg Config) (*Agent, error) {
 			a.runners.WorkloadChanged(id)
 		}
 	}
-	p.executor, err = process.New(process.Config{Dir: cfg.tasksDir(), Changed: changed, Logger: cfg.Logger})
+	p.executor, err = process.New(process.Config{
+		Dir: cfg.tasksDir(), Changed: changed, Logger: cfg.Logger, Policy: cfg.Workloads,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("agent: take up the running tasks: %w", err)
 	}
@@ -425,7 +427,11 @@ func (a *Agent) planAgain() func(reconcile.Status) {
 // describeAtLevel sends the node's description again once the cluster's feature level lets managers store more of it.
 func (a *Agent) describeAtLevel(set swarmnet.AssignmentSet) {
 	level := min(set.Cluster.FeatureLevel, version.FeatureLevel)
-	if set.Nodes[set.Self].Description.FeatureLevel < level && a.toldLevel < level {
+	stored := set.Nodes[set.Self].Description
+	if stored.Resources == (swarmnet.Resources{}) { // it was stored at a level that leaves them out
+		stored.FeatureLevel = min(stored.FeatureLevel, 2)
+	}
+	if stored.FeatureLevel < level && a.toldLevel < level {
 		a.toldLevel = level
 		a.session.Describe()
 	}
@@ -438,7 +444,12 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 		VTEP: a.cfg.VTEP, GossipAddr: a.cfg.GossipAddr, APIAddr: a.cfg.APIAddr,
 		GossipPubKey: a.key.Public().(ed25519.PublicKey),
 		Balancer:     a.cfg.Balancing.String(), BalancerWhy: a.cfg.Balancing.Why(), Features: a.cfg.Features,
-		FeatureLevel: version.FeatureLevel,
+		FeatureLevel: version.FeatureLevel, Controllers: a.cfg.Workloads.Cgroup.Controllers(),
+	}
+	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9
+	var host unix.Sysinfo_t
+	if unix.Sysinfo(&host) == nil {
+		d.Resources.MemoryBytes = uint64(host.Totalram) * uint64(host.Unit)
 	}
 	a.readRoutes()
 	d.Routes = a.routes.tell(time.Now())

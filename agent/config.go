@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/overlay/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -49,6 +50,7 @@ type Config struct {
 	// FirewallOff means that the host's firewall is not changed.
 	FirewallOff bool
 	Features    []string // kernel features by the probe's names, reported to the managers
+	Workloads   process.Policy
 	Logger      *slog.Logger
 	// OnSet is called with every new assignment set. It must not block.
 	OnSet func(swarmnet.AssignmentSet)

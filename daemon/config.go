@@ -41,6 +41,9 @@ type Config struct {
 	DNS        []netip.Addr
 	ResolvConf string // default /etc/resolv.conf
 	Hostname   string // default: the host's
+	// Privileges and Ulimits are the defaults for workloads.
+	Privileges swarmnet.Privileges
+	Ulimits    []swarmnet.Ulimit
 	// MaxFeatureLevel is the highest feature level to which this node, as a manager, lets the cluster rise. By default,
 	// it is the highest level of this version. Managers can be downgraded to an older version while that knows the
 	// cluster's level.

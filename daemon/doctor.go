@@ -20,6 +20,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -82,6 +83,10 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 		unseen = append(unseen, doctor.Finding{Check: "cluster", Found: "cannot be looked at: " + err.Error()})
 	} else if r != nil && !member {
 		f.Removed = r.String()
+	}
+	if down == "" { // this process is the daemon
+		f.Limits = &doctor.Limits{}
+		f.Limits.Missing, f.Limits.Cure = cgroup.Own().Missing()
 	}
 	f.Disks = disks(cfg, &unseen)
 	for _, p := range running.Degraded {

@@ -127,6 +127,7 @@ func (m *member) agentConfig() agent.Config {
 		Balancing:   m.d.balancing,
 		FirewallOff: m.d.cfg.HostFirewall == FirewallOff,
 		Features:    m.d.features,
+		Workloads:   cfg.workloadPolicy(),
 		Logger:      m.log,
 		OnSet:       m.observe,
 		OnRemoved:   m.reportRemoval,

@@ -92,6 +92,7 @@ type Facts struct {
 	BridgeNF, FabricNF []string
 	HasFabric          bool
 	Disks              []Disk
+	Limits             *Limits
 	Clock              Clock
 	Cert               *Cert
 	Managers           []Path
@@ -166,7 +167,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		subnets, bridgeNetfilter, disks, clock, certificate, managers, nodes, pathMTU,
+		subnets, bridgeNetfilter, disks, limits, clock, certificate, managers, nodes, pathMTU,
 	} {
 		out = append(out, check(f)...)
 	}

@@ -41,6 +41,16 @@ type Spec struct {
 	ResolvConf, Hosts string
 	// DNS is the address of the sandbox's resolver. The zero value means that it has none.
 	DNS netip.AddrPort
+	// OwnNetwork means that the network namespace is the workload's own, so that it may change its settings.
+	OwnNetwork bool
+
+	// These are as in swarmnet.TaskSpec. An executor that cannot apply one must not start the workload.
+	Limits      swarmnet.Limits
+	Ulimits     []swarmnet.Ulimit
+	Sysctls     map[string]string
+	Privileges  swarmnet.Privileges
+	Mounts      []swarmnet.Mount
+	OOMScoreAdj int
 }
 
 // Phase is the phase of a workload.
@@ -72,6 +82,8 @@ type Status struct {
 	Err      string // reason why it could not be started
 	// Stopping means that it has been told to stop.
 	Stopping bool
+	// OOMKilled means that it has failed after the kernel killed one of its processes for lack of memory.
+	OOMKilled bool
 }
 
 // Sockets are the sockets of a sandbox's resolver.

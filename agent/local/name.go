@@ -18,9 +18,14 @@ func (s State) ChooseName(id swarmnet.TaskID) string {
 	for _, sb := range s.Sandboxes {
 		taken[sb.Spec.Name] = true
 	}
+	return FreeName(string(id), taken)
+}
+
+// FreeName returns a name such as "calm-otter" that is not taken. It only depends on its arguments.
+func FreeName(seed string, taken map[string]bool) string {
 	first, second := strings.Fields(adjectives), strings.Fields(nouns)
 	for i := 0; ; i++ {
-		h := swarmnet.DeriveID("name", string(id), fmt.Sprint(i))
+		h := swarmnet.DeriveID("name", seed, fmt.Sprint(i))
 		name := pick(first, h[:12]) + "-" + pick(second, h[12:])
 		if i > 10 {
 			name += "-" + h[:6]

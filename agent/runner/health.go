@@ -24,7 +24,11 @@ func (r *runner) check(ctx context.Context, want desired.Task, w executor.Status
 	switch {
 	case run && r.checks == nil:
 		ctx, r.checks = context.WithCancel(ctx)
-		go r.checkUntil(ctx, want.Spec.Health.WithDefaults(), probeOf(want), w.StartedAt)
+		started := w.StartedAt
+		if want.Status.Health > swarmnet.HealthStarting {
+			started = time.Time{} // the start period has ended under an earlier daemon
+		}
+		go r.checkUntil(ctx, want.Spec.Health.WithDefaults(), probeOf(want), started)
 	case !run && r.checks != nil:
 		r.checks()
 		r.checks = nil
@@ -76,7 +80,9 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, p execu
 		}
 		if failures++; failures >= h.Retries {
 			r.judge(health{verdict: task.Unhealthy, err: err})
-			return
+			if !h.ReportOnly {
+				return
+			}
 		}
 	}
 }

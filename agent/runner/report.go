@@ -16,8 +16,11 @@ type row struct {
 // report passes on the status of a task if it has changed.
 func (r *runner) report(want desired.Task, st swarmnet.TaskStatus) error {
 	was := r.reported
-	same := st.State == was.State && st.Err == was.Err && st.Message == was.Message
-	if same || st.State < want.Status.State || st.State == want.Status.State && was == (swarmnet.TaskStatus{}) {
+	same := st.State == was.State && st.Err == was.Err && st.Message == was.Message && st.Health == was.Health
+	// An earlier daemon has reported this already. Only the health of a sandbox changes within one state.
+	known := st.State == want.Status.State && was == (swarmnet.TaskStatus{}) &&
+		(!want.Standalone() || st.Health == want.Status.Health)
+	if same || st.State < want.Status.State || known {
 		return nil
 	}
 	if st.At.IsZero() {

@@ -28,6 +28,11 @@ const (
 	Unhealthy // too many checks in a row have failed
 )
 
+// state returns the health for a report, or unknown if there is no result yet.
+func (h Health) state(unknown swarmnet.HealthState) swarmnet.HealthState {
+	return [...]swarmnet.HealthState{unknown, swarmnet.Healthy, swarmnet.Unhealthy}[h]
+}
+
 // Input is everything on which a decision depends.
 type Input struct {
 	Desired swarmnet.DesiredState
@@ -48,6 +53,9 @@ type Input struct {
 	Checked   bool
 	Health    Health
 	HealthErr error
+	// ReportOnly means that the health only decides on connections. ToldHealth is the health that was reported.
+	ReportOnly bool
+	ToldHealth swarmnet.HealthState
 	// NotListening means that the workload has just started and does not listen yet.
 	NotListening bool
 	// Spread means that the other nodes have had enough time to learn that this node gives the task up.
@@ -58,7 +66,7 @@ type Input struct {
 
 // GivesUp reports whether the node itself stops a task that the managers want to run.
 func GivesUp(in Input) bool {
-	return in.Health == Unhealthy && in.Desired < swarmnet.DesireShutdown && !in.Told.Terminal()
+	return in.Health == Unhealthy && !in.ReportOnly && in.Desired < swarmnet.DesireShutdown && !in.Told.Terminal()
 }
 
 // Action is the next action.
@@ -94,6 +102,9 @@ func (o Output) String() string {
 
 // Decide returns the next decision.
 func Decide(in Input) Output {
+	if in.ReportOnly {
+		return decideReportOnly(in)
+	}
 	switch in.Workload.Phase {
 	case executor.Absent:
 		return decideAbsent(in)
@@ -101,6 +112,20 @@ func Decide(in Input) Output {
 		return Output{Status: ending(in), Row: over(in), Action: Release}
 	}
 	return decideHeld(in)
+}
+
+// decideReportOnly decides as if there were no health check, except that only a healthy workload gets connections.
+func decideReportOnly(in Input) Output {
+	health := in.Health.state(max(in.ToldHealth, swarmnet.HealthStarting))
+	in.ReportOnly, in.Checked, in.Health = false, false, HealthUnknown
+	out := Decide(in)
+	if out.Status.State == swarmnet.TaskRunning {
+		out.Status.Health = health
+	}
+	if out.Row == gossip.EndpointReady && health != swarmnet.Healthy {
+		out.Row = gossip.EndpointUp
+	}
+	return out
 }
 
 // over returns the gossip state of a task that has ended. Without a row, other nodes would use the managers' state,
@@ -156,6 +181,12 @@ func decideHeld(in Input) Output {
 	if ready || in.Told == swarmnet.TaskRunning {
 		out.Status.State, out.Status.Message = swarmnet.TaskRunning, "running"
 	}
+	switch {
+	case in.Checked && trusted:
+		out.Status.Health = swarmnet.Healthy
+	case in.Checked:
+		out.Status.Health = in.Health.state(swarmnet.HealthStarting)
+	}
 	if in.Checked && in.Health == HealthUnknown && in.HealthErr != nil && !ready {
 		out.Status.Err = "not healthy yet: " + in.HealthErr.Error()
 	}
@@ -190,6 +221,9 @@ func ending(in Input) swarmnet.TaskStatus {
 		s.State, s.Message, s.Err = swarmnet.TaskRejected, "cannot be started", w.Err
 	case w.Err != "":
 		s.State, s.Message, s.Err = swarmnet.TaskFailed, "failed", w.Err
+	case w.OOMKilled:
+		s.State, s.Message = swarmnet.TaskFailed, "failed"
+		s.Err = fmt.Sprintf("out of memory: exit status %d", w.ExitCode)
 	case w.ExitCode == 0:
 		s.State, s.Message = swarmnet.TaskComplete, "finished"
 	default:

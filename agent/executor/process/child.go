@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
@@ -29,6 +30,12 @@ type shimSpec struct {
 	User     string         `json:"user,omitempty"`
 	Stdin    bool           `json:"stdin,omitempty"`
 	TTY      bool           `json:"tty,omitempty"`
+
+	OwnNetwork  bool              `json:"own_network,omitempty"`
+	Sysctls     map[string]string `json:"sysctls,omitempty"`
+	Mounts      []swarmnet.Mount  `json:"mounts,omitempty"`
+	Hidden      []string          `json:"hidden,omitempty"`
+	Confinement confinement       `json:"confinement"`
 }
 
 // copying copies the standard output and error of a command to the log.
@@ -64,8 +71,11 @@ func (s *shim) start(children *os.Root) (*copying, int, error) {
 	}
 	pid, err := fork(path, s.spec, f.theirs, s.spec.TTY)
 	closeAll(f.theirs[:])
+	if errors.Is(err, executor.ErrNotExecutable) {
+		return nil, 126, err
+	}
 	if err != nil {
-		return nil, 126, fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, path, err)
+		return nil, 125, err
 	}
 	o := &copying{}
 	s.input = f.input
@@ -114,33 +124,23 @@ func lookup(spec shimSpec) (path string, code int, err error) {
 	return "", 127, fmt.Errorf("%w: %s is nowhere in PATH (%s)", executor.ErrNotFound, spec.Command[0], os.Getenv("PATH"))
 }
 
-// forkQuiet starts a process with empty standard input.
-func forkQuiet(path string, spec shimSpec, stdout, stderr *os.File) (int, error) {
-	null, err := os.Open(os.DevNull)
-	if err != nil {
-		return 0, err
-	}
-	defer null.Close()
-	return fork(path, spec, [3]*os.File{null, stdout, stderr}, false)
-}
-
 // fork starts a process in a new session. If tty is set, its standard input becomes its controlling terminal.
 func fork(path string, spec shimSpec, stdio [3]*os.File, tty bool) (int, error) {
 	who, env, err := credential(spec.User, spec.Env)
 	if err != nil {
-		return 0, err
+		return 0, fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, path, err)
 	}
 	if tty && !hasVar(env, "TERM") {
 		env = append(slices.Clip(env), "TERM=xterm")
 	}
-	if tty && who != nil {
-		_ = stdio[0].Chown(int(who.Uid), int(who.Gid)) // like login; optional
+	for _, f := range stdio {
+		// Opening /dev/stdout opens the pipe or terminal anew, which only its owner may.
+		if st, err := f.Stat(); who != nil && err == nil && (tty || st.Mode()&fs.ModeNamedPipe != 0) {
+			_ = f.Chown(int(who.Uid), int(who.Gid)) // the open files work without it
+		}
 	}
-	return syscall.ForkExec(path, spec.Command, &syscall.ProcAttr{
-		Dir: spec.Dir, Env: env,
-		Files: []uintptr{stdio[0].Fd(), stdio[1].Fd(), stdio[2].Fd()},
-		Sys:   &syscall.SysProcAttr{Setsid: true, Setctty: tty, Credential: who},
-	})
+	e := entry{Path: path, Dir: spec.Dir, Command: spec.Command, Env: env, User: who, confinement: spec.Confinement}
+	return e.fork(stdio, tty)
 }
 
 func hasVar(env []string, name string) bool {

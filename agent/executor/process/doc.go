@@ -3,12 +3,12 @@
 // Each command has a shim. This is the same program, started as `swarmnet shim`. It runs in the network namespace of
 // the sandbox and in new mount, UTS and pid namespaces. The shim is the init of its pid namespace. So it reaps all
 // processes of the command, and they are killed when the shim ends. The shim runs in its own session and survives the
-// daemon.
+// daemon. It stays outside the command's cgroup and limits, so that it can report their effect.
 //
 // Daemon and shim share only the directory of a task, RunDir/tasks/ID:
 //
 //	spec.json    the command and its settings, written before the shim starts
-//	resolv.conf  hosts  hostname   bind-mounted over the files of /etc
+//	resolv.conf  hosts  hostname  nsswitch.conf   bind-mounted over the files of /etc
 //	state.json   the state of the shim, with the start and the exit status of the command
 //	log, log.1   the command's output, in the format of the Kubernetes CRI, at most LogSize octets each
 //	shim.sock    the control socket, see protocol.go

@@ -102,7 +102,7 @@ func (s *shim) startExec(key execKey, req request, files []*os.File) (<-chan sys
 	}
 	pid, err := fork(path, spec, [3]*os.File(files), req.TTY)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, path, err)
+		return nil, err
 	}
 	ended := make(chan syscall.WaitStatus, 1)
 	s.probes[pid], s.execs[key] = ended, pid

@@ -26,6 +26,7 @@ type Config struct {
 	// Changed is called after each change of a workload's status. It must not block.
 	Changed func(swarmnet.TaskID)
 	Logger  *slog.Logger
+	Policy  Policy
 }
 
 // Executor is the daemon's side. It starts shims and adopts existing ones. All state is in the shims.
@@ -43,6 +44,9 @@ var _ executor.Executor = (*Executor)(nil)
 func New(cfg Config) (*Executor, error) {
 	if cfg.Changed == nil {
 		cfg.Changed = func(swarmnet.TaskID) {}
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, err
@@ -79,6 +83,7 @@ func (e *Executor) adopt(id swarmnet.TaskID) error {
 	if dialErr == nil {
 		h := newHolding(id, dir, conn)
 		if err := h.hello(); err == nil {
+			e.restoreLimits(id)
 			e.hold(h)
 			return nil
 		}
@@ -86,6 +91,7 @@ func (e *Executor) adopt(id swarmnet.TaskID) error {
 	}
 	rec, err := readRecord(dir)
 	if errors.Is(err, os.ErrNotExist) { // it was prepared but never started
+		_ = removeCgroup(dir) // a cgroup that stays must not keep the daemon from starting
 		return os.RemoveAll(dir)
 	}
 	if err != nil {
@@ -198,6 +204,9 @@ func (e *Executor) Remove(ctx context.Context, id swarmnet.TaskID) error {
 		return nil // a missing task is not an error
 	}
 	if err := h.kill(ctx); err != nil {
+		return err
+	}
+	if err := removeCgroup(h.dir); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(h.dir); err != nil {

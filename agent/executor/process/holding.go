@@ -170,7 +170,7 @@ func (h *holding) watch() (executor.Status, <-chan struct{}) {
 	r := h.rec
 	return executor.Status{
 		ID: h.id, Run: r.Run, Phase: r.Phase, PID: r.PID, StartedAt: r.StartedAt, EndedAt: r.EndedAt,
-		ExitCode: r.ExitCode, Err: r.Err, Stopping: r.Stopping,
+		ExitCode: r.ExitCode, Err: r.Err, Stopping: r.Stopping, OOMKilled: r.OOMKilled,
 	}, h.changed
 }
 

@@ -24,11 +24,6 @@ func (s *shim) probe(req request) error {
 func (s *shim) probeCommand(command []string, timeout time.Duration) error {
 	spec := s.spec
 	spec.Command = command
-	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer null.Close()
 	ended := make(chan syscall.WaitStatus, 1)
 
 	s.mu.Lock()
@@ -39,7 +34,7 @@ func (s *shim) probeCommand(command []string, timeout time.Duration) error {
 	path, _, err := lookup(spec)
 	var pid int
 	if err == nil {
-		pid, err = forkQuiet(path, spec, null, null)
+		pid, err = fork(path, spec, [3]*os.File{s.null, s.null, s.null}, false)
 	}
 	if err != nil {
 		s.mu.Unlock()

@@ -14,11 +14,15 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/timerslack"
 )
 
 // ShimArg is the first argument of a shim process. main then calls ShimMain before anything else.
 const ShimArg = "shim"
+
+// releaseArg follows ShimArg in the command that systemd runs after the daemon has ended. See cgroup.Release.
+const releaseArg = "release"
 
 // listenerFD is the control socket. It already listens, so the daemon can connect before the shim is ready.
 const listenerFD = 3
@@ -31,6 +35,7 @@ type shim struct {
 	spec shimSpec
 	dns  []*os.File
 	log  *logWriter
+	null *os.File // for health checks; the workload may delete its /dev/null
 
 	mu      sync.Mutex
 	rec     record
@@ -47,6 +52,16 @@ type shim struct {
 // ShimMain runs a shim. args are the arguments after ShimArg. The working directory must be that of the task. It
 // returns the exit status.
 func ShimMain(args []string) int {
+	if len(args) == 1 && args[0] == enterArg && os.Getppid() == 1 {
+		return enterMain()
+	}
+	if len(args) == 1 && args[0] == releaseArg {
+		if err := cgroup.Release(); err != nil {
+			fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
+			return 1
+		}
+		return 0
+	}
 	if os.Getpid() != 1 || len(args) != 0 {
 		fmt.Fprintln(os.Stderr, "swarmnet shim: only the daemon starts a shim; use `swarmnet run` or `swarmnet service create`")
 		return 2
@@ -55,6 +70,8 @@ func ShimMain(args []string) int {
 	if err := timerslack.Set(timerslack.Default); err != nil { // the workload must not inherit the daemon's value
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
+	syscall.Umask(0o022) // nor its umask
+	syscall.CloseOnExec(listenerFD)
 	s := &shim{clients: map[*net.UnixConn]bool{}, probes: map[int]chan syscall.WaitStatus{}, execs: map[execKey]int{}}
 	s.rec = record{BootID: bootID(), Phase: executor.Starting}
 	if pid, err := os.Readlink("/proc/self"); err == nil { // this is still the daemon's /proc, with the daemon's process ids
@@ -98,15 +115,21 @@ func (s *shim) run() error {
 	if err := syscall.Sethostname([]byte(s.spec.Hostname)); err != nil {
 		return fmt.Errorf("set the host name: %w", err)
 	}
-	dir, err := os.Getwd()
-	if err != nil {
+	if err := mountAll(s.spec); err != nil {
 		return err
 	}
-	if err := mountEtc(dir); err != nil {
+	if err := keepEtc(); err != nil {
+		fmt.Fprintln(os.Stderr, "swarmnet shim: cannot watch /etc:", err)
+	}
+	if err := setSysctls(s.spec); err != nil {
+		return err
+	}
+	if s.null, err = os.OpenFile(os.DevNull, os.O_RDWR, 0); err != nil {
 		return err
 	}
 	output, code, err := s.start(children)
 	if err != nil {
+		s.killAll()
 		s.end(code, err.Error())
 		return nil
 	}
@@ -138,6 +161,8 @@ func (s *shim) end(code int, why string) {
 	defer s.mu.Unlock()
 	closeAll(s.dns) // a client may start another shim in the same sandbox as soon as it knows of the end
 	s.dns = nil
+	s.rec.OOMKilled = code != 0 && s.spec.Confinement.Cgroup.OOMKilled()
+	_ = s.spec.Confinement.Cgroup.Remove() // otherwise the daemon does, with the task
 	s.rec.Phase, s.rec.ExitCode, s.rec.Err, s.rec.EndedAt = executor.Ended, code, why[:min(len(why), maxErr)], time.Now()
 	if err := s.save(true); err != nil {
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)

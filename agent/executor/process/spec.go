@@ -35,6 +35,7 @@ type record struct {
 	ExitCode  int            `json:"exit_code"`
 	Err       string         `json:"err,omitempty"`
 	Stopping  bool           `json:"stopping,omitempty"`
+	OOMKilled bool           `json:"oom_killed,omitempty"`
 }
 
 func readRecord(dir string) (record, error) {

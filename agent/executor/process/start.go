@@ -39,7 +39,17 @@ func (e *Executor) Start(ctx context.Context, spec executor.Spec) error {
 // launch prepares the task's directory and starts a shim in it.
 func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 	dir := e.dir(spec.ID)
-	if err := prepare(dir, spec); err != nil {
+	confined, err := e.cfg.Policy.confine(spec)
+	if err != nil {
+		return nil, err
+	}
+	if err := removeCgroup(dir); err != nil { // of an earlier run
+		return nil, err
+	}
+	if err := prepare(dir, spec, confined, e.cfg.Policy.Hidden); err != nil {
+		return nil, err
+	}
+	if err := confined.cgroupError(confined.Cgroup.Create(confined.Limits)); err != nil {
 		return nil, err
 	}
 	l, err := listen(dir)
@@ -47,7 +57,7 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 		return nil, err
 	}
 	defer l.Close()
-	pid, err := spawn(dir, spec.NetnsPath, l)
+	pid, err := spawn(dir, spec.NetnsPath, namespaces(spec.Sysctls), l)
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +83,7 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 
 // discard removes a workload that could not be started.
 func (e *Executor) discard(id swarmnet.TaskID) {
+	_ = removeCgroup(e.dir(id))
 	_ = os.RemoveAll(e.dir(id))
 	e.mu.Lock()
 	delete(e.held, id)
@@ -80,7 +91,7 @@ func (e *Executor) discard(id swarmnet.TaskID) {
 }
 
 // prepare creates the task's directory. It only keeps the output of an earlier run.
-func prepare(dir string, spec executor.Spec) error {
+func prepare(dir string, spec executor.Spec, confined confinement, hidden []string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -105,6 +116,9 @@ func prepare(dir string, spec executor.Spec) error {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(contents[name]), 0o644); err != nil {
 			return err
 		}
+		if err := os.Chmod(filepath.Join(dir, name), 0o644); err != nil { // whatever the umask is
+			return err
+		}
 	}
 	workDir := spec.Dir
 	if workDir == "" {
@@ -113,6 +127,7 @@ func prepare(dir string, spec executor.Spec) error {
 	return writeJSON(filepath.Join(dir, specFile), shimSpec{
 		Command: spec.Command, Env: environment(spec.Env, hostname), Dir: workDir, Hostname: hostname, DNS: spec.DNS, Run: spec.Run,
 		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY,
+		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: hidden, Confinement: confined,
 	}, false)
 }
 
@@ -142,7 +157,7 @@ func environment(given []string, hostname string) []string {
 }
 
 // spawn starts the shim in the network namespace, with l as its control socket. The caller must reap the shim.
-func spawn(dir, netnsPath string, l *net.UnixListener) (pid int, err error) {
+func spawn(dir, netnsPath string, namespaces uintptr, l *net.UnixListener) (pid int, err error) {
 	control, err := l.File()
 	if err != nil {
 		return 0, err
@@ -159,7 +174,7 @@ func spawn(dir, netnsPath string, l *net.UnixListener) (pid int, err error) {
 	cmd.Env = []string{"GOMAXPROCS=1", "PATH=" + defaultPath}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = []*os.File{control} // listenerFD
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: namespaces}
 	err = netns.Do(netnsPath, cmd.Start) // a child process has the network namespace of the thread that creates it
 	if err != nil {
 		return 0, fmt.Errorf("its shim: %w", err)

@@ -1,0 +1,84 @@
+package process
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
+)
+
+// Policy has a node's settings for all its workloads.
+type Policy struct {
+	// Cgroup is the parent of the workloads' cgroups. If it is empty, they get none, and limits are refused.
+	Cgroup cgroup.Group
+	// Hidden are absolute paths that workloads see as empty.
+	Hidden []string
+	// Privileges and Ulimits are defaults. A workload's own take precedence.
+	Privileges swarmnet.Privileges
+	Ulimits    []swarmnet.Ulimit
+}
+
+// confinement has the settings of each process that a shim starts. See enter.
+type confinement struct {
+	Cgroup          cgroup.Group
+	Limits          swarmnet.Limits
+	Ulimits         []swarmnet.Ulimit
+	OOMScoreAdj     int
+	Dropped, Added  uint64 // capabilities; Added are those that the workload asks for by name
+	NoNewPrivileges bool
+}
+
+// confine combines the policy with the settings of a workload.
+func (p Policy) confine(spec executor.Spec) (confinement, error) {
+	c := confinement{
+		Limits: spec.Limits, Ulimits: slices.Clone(spec.Ulimits), OOMScoreAdj: spec.OOMScoreAdj,
+		Dropped:         ^spec.Privileges.Capabilities(p.Privileges.Capabilities(^uint64(0))),
+		Added:           swarmnet.CapabilitySet(spec.Privileges.CapAdd),
+		NoNewPrivileges: *cmp.Or(spec.Privileges.NoNewPrivileges, p.Privileges.NoNewPrivileges, new(false)),
+	}
+	for _, u := range append(slices.Clip(p.Ulimits), defaultFileLimit()) {
+		if !slices.ContainsFunc(c.Ulimits, func(o swarmnet.Ulimit) bool { return o.Name == u.Name }) {
+			c.Ulimits = append(c.Ulimits, u)
+		}
+	}
+	var err error
+	c.Cgroup, err = p.Cgroup.Task(spec.ID, spec.Limits)
+	return c, err
+}
+
+// cgroupError returns err if the workload has limits. Otherwise it can run without its cgroup.
+func (c confinement) cgroupError(err error) error {
+	if err == nil || c.Limits == (swarmnet.Limits{}) {
+		return nil
+	}
+	return fmt.Errorf("cannot set its limits: %w", err)
+}
+
+// recordedConfinement returns the confinement in a task's directory. It is written before the cgroup is created.
+func recordedConfinement(dir string) confinement {
+	var spec shimSpec
+	_ = readJSON(filepath.Join(dir, specFile), &spec) // without the file there is no cgroup
+	return spec.Confinement
+}
+
+// removeCgroup removes the cgroup of a task that has ended.
+func removeCgroup(dir string) error {
+	g := recordedConfinement(dir).Cgroup
+	defer g.Prune()
+	return g.Remove()
+}
+
+// restoreLimits sets the limits of an adopted workload again. See cgroup.Release.
+func (e *Executor) restoreLimits(id swarmnet.TaskID) {
+	c := recordedConfinement(e.dir(id))
+	if len(e.cfg.Policy.Cgroup) == 0 || c.Limits == (swarmnet.Limits{}) {
+		return
+	}
+	if err := c.Cgroup.Create(c.Limits); err != nil {
+		e.cfg.Logger.Error("a task may run without its limits", "task", swarmnet.ShortID(id), "err", err)
+	}
+}

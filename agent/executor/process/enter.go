@@ -1,0 +1,91 @@
+package process
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"strconv"
+	"syscall"
+
+	"github.com/swarmnet/swarmnet/agent/executor"
+)
+
+// Go runs no code between fork and exec, and the shim itself must stay outside the workload's limits. So a command
+// begins as `swarmnet shim enter`, which confines itself and then executes the program.
+const (
+	enterArg = "enter"
+	enterFD  = 3 // a socket: the entry comes in, an error goes out, and a successful exec closes it
+)
+
+// entry is the input of enter.
+type entry struct {
+	Path, Dir    string
+	Command, Env []string
+	User         *syscall.Credential
+	confinement
+}
+
+// fork starts the entry in a new session, and returns when its program runs. If tty is set, standard input becomes the
+// controlling terminal.
+func (e entry) fork(stdio [3]*os.File, tty bool) (int, error) {
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return 0, err
+	}
+	conn := os.NewFile(uintptr(fds[0]), enterArg)
+	defer conn.Close()
+	pid, err := syscall.ForkExec("/proc/self/exe", []string{"swarmnet", ShimArg, enterArg}, &syscall.ProcAttr{
+		Env:   []string{"GOMAXPROCS=1", "GOGC=off"}, // a limit may forbid new threads
+		Files: []uintptr{stdio[0].Fd(), stdio[1].Fd(), stdio[2].Fd(), uintptr(fds[1])},
+		Sys:   &syscall.SysProcAttr{Setsid: true, Setctty: tty},
+	})
+	syscall.Close(fds[1])
+	if err != nil {
+		return 0, err
+	}
+	sendErr := cmp.Or(json.NewEncoder(conn).Encode(e), syscall.Shutdown(fds[0], syscall.SHUT_WR))
+	failure, err := io.ReadAll(conn)
+	if len(failure) > 0 {
+		return 0, startError(executor.Status{Err: string(failure)})
+	}
+	return pid, cmp.Or(sendErr, err)
+}
+
+// enterMain runs `swarmnet shim enter`. It only returns after an error.
+func enterMain() int {
+	runtime.LockOSThread() // capabilities belong to a thread
+	syscall.CloseOnExec(enterFD)
+	conn := os.NewFile(enterFD, enterArg)
+	var e entry
+	b, err := io.ReadAll(conn)
+	if err = cmp.Or(err, json.Unmarshal(b, &e)); err == nil {
+		err = e.enter()
+	}
+	fmt.Fprint(conn, err)
+	return 125
+}
+
+func (e entry) enter() error {
+	// A daemon without CAP_SYS_RESOURCE may be unable to lower its score to the default.
+	err := os.WriteFile("/proc/self/oom_score_adj", []byte(strconv.Itoa(e.OOMScoreAdj)), 0)
+	if err != nil && e.OOMScoreAdj != 0 {
+		return fmt.Errorf("cannot set the OOM score %d: %w", e.OOMScoreAdj, errors.Unwrap(err))
+	}
+	if err := e.cgroupError(e.Cgroup.Join()); err != nil {
+		return err
+	}
+	if err := setUlimits(e.Ulimits); err != nil {
+		return err
+	}
+	if err := e.dropPrivileges(); err != nil {
+		return err
+	}
+	if err := syscall.Chdir(e.Dir); err != nil {
+		return fmt.Errorf("%w: its directory %s: %w", executor.ErrNotExecutable, e.Dir, err)
+	}
+	return fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, e.Path, syscall.Exec(e.Path, e.Command, e.Env))
+}

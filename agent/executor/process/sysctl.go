@@ -1,0 +1,50 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// namespaces returns the flags for the new namespaces of a shim. It shares the host's IPC objects unless a sysctl
+// concerns them.
+func namespaces(sysctls map[string]string) uintptr {
+	flags := uintptr(syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS)
+	for key := range sysctls {
+		if swarmnet.SysctlNamespace(key) == "ipc" {
+			flags |= syscall.CLONE_NEWIPC
+		}
+	}
+	return flags
+}
+
+// setSysctls applies the workload's sysctls to the namespaces of the shim.
+func setSysctls(spec shimSpec) error {
+	set := func(key, value string) error {
+		return os.WriteFile("/proc/sys/"+strings.ReplaceAll(key, ".", "/"), []byte(value), 0)
+	}
+	if spec.OwnNetwork { // every user may listen on every port, since there is no other service to pose as
+		if err := set("net.ipv4.ip_unprivileged_port_start", "0"); err != nil {
+			fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(spec.Sysctls)) {
+		if ns := swarmnet.SysctlNamespace(key); ns == "" || ns == "net" && !spec.OwnNetwork {
+			return fmt.Errorf("sysctl %s is refused: the task shares that setting with others", key)
+		}
+		switch err := set(key, spec.Sysctls[key]); {
+		case errors.Is(err, fs.ErrNotExist):
+			return fmt.Errorf("sysctl %s does not exist in a sandbox on this node", key)
+		case err != nil:
+			return fmt.Errorf("the kernel refuses sysctl %s=%s: %w", key, spec.Sysctls[key], errors.Unwrap(err))
+		}
+	}
+	return nil
+}

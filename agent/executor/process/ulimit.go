@@ -1,0 +1,53 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// defaultFileLimit returns the default limit of open files, at most the daemon's. The hard limit is systemd's. The soft
+// one is enough for servers that never raise it, and cheap for programs that size a table by it.
+func defaultFileLimit() swarmnet.Ulimit {
+	own := syscall.Rlimit{Max: unix.RLIM_INFINITY}
+	_ = syscall.Getrlimit(unix.RLIMIT_NOFILE, &own)
+	return swarmnet.Ulimit{Name: "nofile", Soft: int64(min(own.Max, 1<<16)), Hard: int64(min(own.Max, 1<<19))}
+}
+
+func setUlimits(all []swarmnet.Ulimit) error {
+	resources := map[string]int{
+		"as": unix.RLIMIT_AS, "core": unix.RLIMIT_CORE, "cpu": unix.RLIMIT_CPU, "data": unix.RLIMIT_DATA,
+		"fsize": unix.RLIMIT_FSIZE, "locks": unix.RLIMIT_LOCKS, "memlock": unix.RLIMIT_MEMLOCK,
+		"msgqueue": unix.RLIMIT_MSGQUEUE, "nice": unix.RLIMIT_NICE, "nofile": unix.RLIMIT_NOFILE,
+		"nproc": unix.RLIMIT_NPROC, "rss": unix.RLIMIT_RSS, "rtprio": unix.RLIMIT_RTPRIO, "rttime": unix.RLIMIT_RTTIME,
+		"sigpending": unix.RLIMIT_SIGPENDING, "stack": unix.RLIMIT_STACK,
+	}
+	for _, u := range all {
+		resource, ok := resources[u.Name]
+		if !ok {
+			return fmt.Errorf("this node does not know the ulimit %q", u.Name)
+		}
+		limit := syscall.Rlimit{Cur: uint64(u.Soft), Max: uint64(u.Hard)}
+		if resource == unix.RLIMIT_NOFILE && u.Hard == swarmnet.Unlimited { // the kernel refuses more than nr_open
+			b, _ := os.ReadFile("/proc/sys/fs/nr_open")
+			if most, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64); err == nil {
+				limit = syscall.Rlimit{Cur: min(limit.Cur, most), Max: most}
+			}
+		}
+		err := syscall.Setrlimit(resource, &limit)
+		if errors.Is(err, unix.EPERM) {
+			return fmt.Errorf("ulimit %s=%d is more than this node's daemon may grant", u.Name, u.Hard)
+		}
+		if err != nil {
+			return fmt.Errorf("ulimit %s: %w", u.Name, err)
+		}
+	}
+	return nil
+}

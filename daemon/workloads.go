@@ -1,0 +1,51 @@
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet/agent/executor/process"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
+)
+
+// workloadPolicy returns the settings for all workloads of this node.
+func (c Config) workloadPolicy() process.Policy {
+	socket := absolute(c.SocketPath)
+	return process.Policy{
+		Cgroup: cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits,
+		Hidden: slices.Concat(
+			privatePaths(absolute(c.DataDir), "node.json", "removed.json", "identity", "agent", "manager", "local", "lock"),
+			privatePaths(absolute(c.RunDir), "tasks", "netns", "data-dir", filepath.Base(socket)),
+			[]string{socket},
+		),
+	}
+}
+
+// privatePaths returns dir if it is the daemon's alone. If other programs have files in it, as in /srv or /run, it
+// returns only the daemon's entries, because workloads may need the others.
+func privatePaths(dir string, names ...string) []string {
+	entries, _ := os.ReadDir(dir)
+	foreign := func(e os.DirEntry) bool {
+		ours := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(e.Name(), name) })
+		return !ours && e.Name() != "lost+found"
+	}
+	if filepath.Base(dir) == "swarmnet" || !slices.ContainsFunc(entries, foreign) {
+		return []string{dir}
+	}
+	var out []string
+	for _, name := range names {
+		if _, err := os.Readlink(filepath.Join(dir, name)); err != nil { // a link may lead to a shared directory
+			out = append(out, filepath.Join(dir, name))
+		}
+	}
+	return out
+}
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
