@@ -27,6 +27,7 @@ const daemonSlack = time.Millisecond
 // daemonFlags holds the flags of `swarmnet daemon`. A YAML file may set them by the same names.
 type daemonFlags struct {
 	c                           daemon.Config
+	workloads                   workloadDefaults
 	dns                         []string
 	config, logLevel, logFormat string
 }
@@ -43,6 +44,9 @@ func (a *app) daemonCmd() *cobra.Command {
 		}
 		f.c.Logger = logger
 		if f.c.DNS, err = parse.Addrs("dns", f.dns); err != nil {
+			return usageError{err}
+		}
+		if err := f.workloads.apply(&f.c); err != nil {
 			return usageError{err}
 		}
 		if err := timerslack.Set(daemonSlack); err != nil {
@@ -73,6 +77,7 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringArrayVar(&f.dns, "dns", nil, "name server for names outside the cluster (default: the host's); repeatable")
 	fl.StringVar(&f.c.Hostname, "hostname", "", "name of this node (default: the host's)")
 	fl.IntVar(&f.c.MaxFeatureLevel, "max-feature-level", version.FeatureLevel, "highest feature level to which this manager lets the cluster rise; a lower one allows to go back to an older version")
+	f.workloads.add(fl)
 	fl.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	fl.StringVar(&f.logFormat, "log-format", "text", "text or json")
 	return cmd

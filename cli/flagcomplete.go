@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/swarmnet/swarmnet"
 )
 
 // flagValues lists the possible values of flags by name, for all commands.
@@ -18,6 +20,7 @@ var flagValues = map[string][]string{
 	"log-level":         {"debug", "info", "warn", "error"},
 	"mode":              {"replicated", "global", "external"},
 	"restart":           {"no", "on-failure", "always", "unless-stopped"},
+	"security-opt":      {"no-new-privileges", "no-new-privileges=false"},
 	"role":              {"worker", "manager"},
 	"tail":              {"all"},
 	"type":              {"sandbox", "network"},
@@ -58,6 +61,8 @@ func (a *app) completeFlags(cmd *cobra.Command) {
 			a.mustCompleteFlag(cmd, f.Name, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs))
 		case f.Name == "stop-signal" || f.Name == "signal":
 			a.mustCompleteFlag(cmd, f.Name, completeSignals)
+		case confineCompletion(f.Name) != nil:
+			a.mustCompleteFlag(cmd, f.Name, confineCompletion(f.Name))
 		case flagBegins[f.Name] != nil:
 			a.mustCompleteFlag(cmd, f.Name, completeKeys(flagBegins[f.Name]...))
 		case flagValues[name] != nil:
@@ -75,4 +80,33 @@ func (a *app) completeFlags(cmd *cobra.Command) {
 // completeServiceNetwork completes the networks that a service can join.
 func (a *app) completeServiceNetwork(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 	return a.networkRefs(nil, prefix, func(n network) bool { return !n.local && !n.Spec.Ingress }), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+// confineCompletion returns the completion of a flag of confineFlags or workloadDefaults, or nil.
+func confineCompletion(flag string) cobra.CompletionFunc {
+	switch strings.TrimSuffix(strings.TrimPrefix(flag, "default-"), "-add") {
+	case "cap", "cap-drop":
+		names := []string{swarmnet.AllCapabilities}
+		for _, name := range swarmnet.CapabilityNames() {
+			names = append(names, strings.TrimPrefix(name, "CAP_"))
+		}
+		return completeValues(names...)
+	case "ulimit":
+		names := swarmnet.UlimitNames()
+		for i := range names {
+			names[i] += "="
+		}
+		return completeKeys(names...)
+	case "ulimit-rm":
+		return completeValues(swarmnet.UlimitNames()...)
+	case "sysctl":
+		return completeKeys("net.core.", "net.ipv4.", "net.ipv6.", "kernel.", "fs.mqueue.")
+	case "mount":
+		return completeKeys("type=bind,source=", "type=tmpfs,target=")
+	case "tmpfs", "mount-rm":
+		return cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
+	case "placement-pref", "placement-pref-rm":
+		return completeKeys("spread=node.labels.")
+	}
+	return nil
 }

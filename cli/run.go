@@ -24,6 +24,8 @@ const ownFailure = 125
 // runFlags are the flags of run.
 type runFlags struct {
 	parse.Sandbox
+	confine              confineFlags
+	health               healthFlags
 	detach, remove       bool
 	envFiles, labelFiles []string
 	cidFile              string
@@ -42,8 +44,9 @@ if it is not found.
 
 Like docker run, with these differences:
   - There is no image: COMMAND is a program on this host. It sees the host's files, except for its
-    own /etc/resolv.conf, /etc/hosts and /etc/hostname. So there are no volumes, and no
-    --entrypoint, --pull and --read-only.
+    own /dev, resolver files and mounts, and except for the daemon's directories. So there are no
+    volumes, and no --entrypoint, --pull and --read-only.
+  - As root, it has all capabilities of the daemon, unless --cap-drop or the daemon takes them away.
   - Ended child processes are always reaped, as with docker's --init.
   - If standard input ends, it ends for the command, too, even if the sandbox was started with -d.
   - Without -d, --rm is done by this program, not by the daemon.
@@ -80,6 +83,10 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.MAC, "mac-address", "", "Ethernet address on the first network")
 	fl.StringArrayVar(&f.Aliases, "network-alias", nil, "additional name on the first network; repeatable")
 	fl.StringArrayVarP(&f.Publish, "publish", "p", nil, "[[IP:][PUBLISHED]:]TARGET[/PROTO], also with ranges (FROM-TO:TARGET takes the first free port), or published=,target=,protocol=,ip=; repeatable")
+	fl.StringArrayVar(&f.Expose, "expose", nil, "PORT[-PORT][/PROTO] that the command listens on, for -P; repeatable")
+	fl.BoolVarP(&f.PublishAll, "publish-all", "P", false, "publish each port of --expose on a free port of the host")
+	f.confine.addRun(fl)
+	f.health.add(fl)
 	fl.StringArrayVar(&f.DNS, "dns", nil, "name server for names outside the cluster, queried from the sandbox; repeatable")
 	fl.StringArrayVar(&f.DNSSearch, "dns-search", nil, "search domain; repeatable")
 	fl.StringArrayVar(&f.DNSOptions, "dns-option", nil, "resolver option, as in resolv.conf; repeatable")
@@ -131,6 +138,10 @@ func (f *runFlags) spec(warnings io.Writer) (swarmnet.SandboxSpec, error) {
 	}
 	spec, err := in.Spec(os.LookupEnv)
 	spec.AutoRemove = f.remove && f.detach
+	err = cmp.Or(err, f.confine.apply(&spec.Task), f.health.apply(&spec.Task))
+	if spec.Task.Health != nil {
+		spec.Task.Health.ReportOnly = true
+	}
 	return spec, err
 }
 
@@ -156,6 +167,9 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	s, err := create(ctx, local, spec)
 	if err != nil {
 		return cid.discard(err)
+	}
+	if f.PublishAll && len(f.Expose) == 0 {
+		fmt.Fprintln(a.stderr, "note: -P publishes the ports of --expose, and none is given")
 	}
 	if err := cid.write(string(s.ID)); err != nil {
 		return err
@@ -204,6 +218,9 @@ func (c *cidFile) discard(why error) error {
 }
 
 func create(ctx context.Context, local pb.LocalClient, spec swarmnet.SandboxSpec) (sandboxInfo, error) {
+	if err := checkDaemonLevel(ctx, local, spec.Task); err != nil {
+		return sandboxInfo{}, err
+	}
 	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: true})
 	if err != nil {
 		return sandboxInfo{}, err

@@ -29,6 +29,9 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{Use: "create [FLAGS] -- COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a service", Args: serviceCommand(&f),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.readEnvFiles(a.stderr); err != nil {
+				return err
+			}
 			if err := f.applyCreate(&spec, args); err != nil {
 				return usageError{err}
 			}
@@ -42,11 +45,22 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := checkClusterLevel(cmd.Context(), control, levelOf(spec.Task)); err != nil {
+				return err
+			}
+			if !cmd.Flags().Changed("name") {
+				if spec.Name, err = a.freeServiceName(cmd.Context()); err != nil {
+					return err
+				}
+			}
 			m, err := control.CreateService(cmd.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)})
 			if err != nil {
 				return err
 			}
 			fmt.Fprintln(a.stdout, m.GetId())
+			if f.name == "" && !w.quiet {
+				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
+			}
 			a.noteServiceClashes(cmd.Context(), spec)
 			return a.wait(cmd.Context(), w, m)
 		}}
@@ -125,9 +139,14 @@ func (a *app) changeService(ctx context.Context, ref string, change func(*swarmn
 	if err != nil {
 		return nil, err
 	}
-	was := wire.ServiceSpecToProto(s.Spec)
+	was, wasLevel := wire.ServiceSpecToProto(s.Spec), levelOf(s.Spec.Task)
 	if err := change(&s.Spec); err != nil {
 		return nil, err
+	}
+	if level := levelOf(s.Spec.Task); level > wasLevel {
+		if err := checkClusterLevel(ctx, control, level); err != nil {
+			return nil, err
+		}
 	}
 	spec := wire.ServiceSpecToProto(s.Spec)
 	return control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec, Version: s.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)})
@@ -185,12 +204,22 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 
 func (a *app) serviceUpdateCmd() *cobra.Command {
 	var (
-		f serviceFlags
-		w waitFlags
+		f        serviceFlags
+		rollback bool
+		w        waitFlags
 	)
 	cmd := &cobra.Command{Use: "update [FLAGS] SERVICE [-- COMMAND [ARG…]]", DisableFlagsInUseLine: true, Short: "Change a service", Args: atLeast("SERVICE"), ValidArgsFunction: a.complete(0, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 && cmd.ArgsLenAtDash() != 1 {
 			return usagef("`%s` takes one SERVICE; a new command goes after --", cmd.CommandPath())
+		}
+		if rollback {
+			if err := checkRollbackAlone(cmd, args); err != nil {
+				return err
+			}
+			return a.rollbackService(cmd.Context(), args[0], w)
+		}
+		if err := f.readEnvFiles(a.stderr); err != nil {
+			return err
 		}
 		m, err := a.changeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
 			if err := checkExternal(cmd, s); err != nil {
@@ -214,24 +243,29 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		return a.wait(cmd.Context(), w, m)
 	}}
 	f.addUpdate(cmd)
+	cmd.Flags().BoolVar(&rollback, "rollback", false, "undo the last change, like service rollback")
 	f.add(cmd)
 	w.add(cmd)
 	return cmd
 }
 
+func (a *app) rollbackService(ctx context.Context, ref string, w waitFlags) error {
+	control, err := a.control(ctx)
+	if err != nil {
+		return err
+	}
+	m, err := control.RollbackService(ctx, &pb.ObjectRef{Ref: ref})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(a.stdout, ref)
+	return a.wait(ctx, w, m)
+}
+
 func (a *app) serviceRollbackCmd() *cobra.Command {
 	var w waitFlags
 	cmd := &cobra.Command{Use: "rollback SERVICE", Short: "Undo the last change of a service", Args: exactly("SERVICE"), ValidArgsFunction: a.complete(1, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
-		control, err := a.control(cmd.Context())
-		if err != nil {
-			return err
-		}
-		m, err := control.RollbackService(cmd.Context(), &pb.ObjectRef{Ref: args[0]})
-		if err != nil {
-			return err
-		}
-		fmt.Fprintln(a.stdout, args[0])
-		return a.wait(cmd.Context(), w, m)
+		return a.rollbackService(cmd.Context(), args[0], w)
 	}}
 	w.add(cmd)
 	return cmd

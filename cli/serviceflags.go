@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -17,10 +19,12 @@ type serviceFlags struct {
 	replicas, maxPerNode                                    uint32
 	networks, publish, constraints, env, labels, taskLabels []string
 	dns, dnsSearch, dnsOptions, hosts                       []string
-	healthCmd                                               string
-	healthTCP                                               uint16
-	healthInterval, healthTimeout, healthStart, grace       time.Duration
-	healthRetries, restartAttempts                          uint32
+	user                                                    string
+	envFiles                                                []string
+	health                                                  healthFlags
+	confine                                                 confineFlags
+	grace                                                   time.Duration
+	restartAttempts                                         uint32
 	restartCondition                                        string
 	restartDelay, restartWindow                             time.Duration
 	update, rollback                                        rolloutFlags
@@ -31,7 +35,7 @@ type serviceFlags struct {
 
 func (f *serviceFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	d, health := swarmnet.DefaultServiceSpec(), swarmnet.HealthCheck{}.WithDefaults()
+	d := swarmnet.DefaultServiceSpec()
 	fl.Uint32Var(&f.replicas, "replicas", d.Replicas, "number of tasks")
 	fl.StringVar(&f.endpointMode, "endpoint-mode", "vip", "vip (one virtual address) or dnsrr (the addresses of all tasks)")
 	fl.StringVar(&f.hostname, "hostname", "", "hostname inside")
@@ -42,12 +46,9 @@ func (f *serviceFlags) add(cmd *cobra.Command) {
 	fl.StringArrayVar(&f.dns, "dns", nil, "name server for names outside the cluster; repeatable")
 	fl.StringArrayVar(&f.dnsSearch, "dns-search", nil, "search domain; repeatable")
 	fl.StringArrayVar(&f.dnsOptions, "dns-option", nil, "resolver option; repeatable")
-	fl.StringVar(&f.healthCmd, "health-cmd", "", "health check: a /bin/sh command; exit status 0 means healthy")
-	fl.Uint16Var(&f.healthTCP, "health-tcp", 0, "health check: a TCP port that must accept connections")
-	fl.DurationVar(&f.healthInterval, "health-interval", health.Interval, "time between two health checks")
-	fl.DurationVar(&f.healthTimeout, "health-timeout", health.Timeout, "timeout of a health check")
-	fl.DurationVar(&f.healthStart, "health-start-period", 0, "time after the start of a task during which failed checks do not count")
-	fl.Uint32Var(&f.healthRetries, "health-retries", health.Retries, "number of failed checks in a row that make a task unhealthy")
+	f.health.add(fl)
+	fl.StringVarP(&f.user, "user", "u", "", "run as NAME|UID[:GROUP|GID] of the node (default: the daemon's user)")
+	fl.StringArrayVar(&f.envFiles, "env-file", nil, "file with a KEY=VALUE or KEY on each line; repeatable")
 	fl.StringVar(&f.restartCondition, "restart-condition", "any", "restart ended tasks: any, on-failure or none")
 	fl.DurationVar(&f.restartDelay, "restart-delay", d.Task.Restart.Delay, "time until an ended task is restarted")
 	fl.DurationVar(&f.restartWindow, "restart-window", 0, "period for --restart-max-attempts; 0: unlimited")
@@ -79,6 +80,11 @@ func (f *serviceFlags) apply(cmd *cobra.Command, creating bool, s *swarmnet.Serv
 	if given("hostname") {
 		t.Hostname = f.hostname
 	}
+	if given("user") {
+		if t.User, err = parse.User(f.user); err != nil {
+			return err
+		}
+	}
 	if given("workdir") {
 		t.Dir = f.dir
 	}
@@ -97,7 +103,7 @@ func (f *serviceFlags) apply(cmd *cobra.Command, creating bool, s *swarmnet.Serv
 	if err := f.applyRestart(given, t); err != nil {
 		return err
 	}
-	if err := f.applyHealth(changed, t); err != nil {
+	if err := cmp.Or(f.health.apply(t), f.confine.apply(t)); err != nil {
 		return err
 	}
 	if err := f.update.apply(cmd, "update", creating, &s.Update); err != nil {
@@ -145,57 +151,25 @@ func (f *serviceFlags) applyRestart(given func(string) bool, t *swarmnet.TaskSpe
 	return nil
 }
 
-func (f *serviceFlags) applyHealth(changed func(string) bool, t *swarmnet.TaskSpec) error {
-	if changed("health-cmd") && changed("health-tcp") {
-		return fmt.Errorf("--health-cmd and --health-tcp exclude each other")
-	}
-	var h swarmnet.HealthCheck
-	switch {
-	case changed("health-cmd") && f.healthCmd == "", changed("health-tcp") && f.healthTCP == 0:
-		t.Health = nil
-		return nil
-	case changed("health-cmd"):
-		h.Command = []string{"/bin/sh", "-c", f.healthCmd}
-	case changed("health-tcp"):
-		h.TCPPort = f.healthTCP
-	case t.Health != nil:
-		h.Command, h.TCPPort = t.Health.Command, t.Health.TCPPort
-	default:
-		for _, name := range []string{"health-interval", "health-timeout", "health-retries", "health-start-period"} {
-			if changed(name) {
-				return fmt.Errorf("--%s goes with --health-cmd or --health-tcp", name)
-			}
+// readEnvFiles puts the lines of --env-file before the variables of the command line, which take precedence.
+func (f *serviceFlags) readEnvFiles(notes io.Writer) error {
+	var all []string
+	for _, name := range f.envFiles {
+		lines, err := parse.LinesFile("env-file", name, notes)
+		if err != nil {
+			return usageError{err}
 		}
-		return nil
+		all = append(all, lines...)
 	}
-	old := t.Health
-	if old == nil {
-		old = &swarmnet.HealthCheck{Interval: f.healthInterval, Timeout: f.healthTimeout, Retries: f.healthRetries, StartPeriod: f.healthStart}
-	}
-	h.Interval, h.Timeout, h.Retries, h.StartPeriod = old.Interval, old.Timeout, old.Retries, old.StartPeriod
-	if changed("health-interval") {
-		h.Interval = f.healthInterval
-	}
-	if changed("health-timeout") {
-		h.Timeout = f.healthTimeout
-	}
-	if changed("health-retries") {
-		h.Retries = f.healthRetries
-	}
-	if changed("health-start-period") {
-		h.StartPeriod = f.healthStart
-	}
-	if h.Interval <= 0 || h.Timeout <= 0 || h.StartPeriod < 0 {
-		return fmt.Errorf("--health-interval and --health-timeout must be above 0")
-	}
-	t.Health = &h
+	f.env = append(all, f.env...)
 	return nil
 }
 
 // addCreate adds the flags that hold lists. service update has flags with -add and -rm instead.
 func (f *serviceFlags) addCreate(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.StringVar(&f.name, "name", "", "name of the service")
+	fl.StringVar(&f.name, "name", "", "name of the service (default: a generated one)")
+	f.confine.addService(fl)
 	fl.StringVar(&f.mode, "mode", "replicated", "replicated, global or external")
 	fl.StringArrayVar(&f.networks, "network", nil, "network to join: NETWORK[,alias=NAME…]; repeatable")
 	fl.StringArrayVarP(&f.publish, "publish", "p", nil, "[PUB:]TARGET[/PROTO], or published=,target=,protocol=,mode=ingress|host,ip=; repeatable")

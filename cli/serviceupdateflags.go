@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
@@ -29,7 +30,23 @@ func (f *serviceFlags) addUpdate(cmd *cobra.Command) {
 	fl.StringArrayVar(&f.publishRm, "publish-rm", nil, "TARGET[/PROTO] of a port to unpublish; repeatable")
 	fl.StringArrayVar(&f.networks, "network-add", nil, "network to join: NETWORK[,alias=NAME…]; repeatable")
 	fl.StringArrayVar(&f.networkRm, "network-rm", nil, "network to leave; repeatable")
+	f.confine.addUpdate(fl)
 	fl.BoolVar(&f.force, "force", false, "replace the tasks even if nothing has changed")
+}
+
+// checkRollbackAlone returns an error if service update has --rollback and a change, too.
+func checkRollbackAlone(cmd *cobra.Command, args []string) (err error) {
+	if len(args) > 1 {
+		return usagef("--rollback takes no COMMAND: it restores the previous one")
+	}
+	var waiting cobra.Command
+	new(waitFlags).add(&waiting)
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Name != "rollback" && waiting.Flags().Lookup(f.Name) == nil {
+			err = usagef("--rollback does not go with --%s: it restores all previous settings", f.Name)
+		}
+	})
+	return err
 }
 
 func (f *serviceFlags) applyUpdate(s *swarmnet.ServiceSpec, command []string) error {

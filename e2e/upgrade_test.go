@@ -161,4 +161,9 @@ func TestE2EUpgrade(t *testing.T) {
 	r.refused("n5", 1, []string{"the cluster has feature level", "install version"}, join("n5", "manager")...)
 	r.must("n5", join("n5", "worker")...)
 	r.refused("n1", 1, []string{"n5 cannot be a manager", "upgrade it first"}, "node", "promote", "n5")
+
+	// Neither the old daemon nor its agent gets a setting that it would ignore.
+	r.refused("n5", 125, []string{"daemon is older"}, runArgs("--cap-drop ALL", "true")...)
+	r.must("n1", strings.Fields("service create -d --name new --mode global --cap-drop ALL -- sleep 1000")...)
+	r.printsSoon("node n5: its swarmnet is too old", "service", "ps", "--no-trunc", "new")
 }

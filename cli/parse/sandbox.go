@@ -16,7 +16,8 @@ type Sandbox struct {
 	Stdin, TTY                        bool
 	Networks, Aliases                 []string
 	IP, IP6, MAC                      string
-	Publish                           []string
+	PublishAll                        bool
+	Publish, Expose                   []string
 	DNS, DNSSearch, DNSOptions, Hosts []string
 	Env, Labels                       []string
 	EnvLines, LabelLines              []string // lines of files; Env and Labels take precedence
@@ -38,6 +39,7 @@ func (in Sandbox) Spec(lookup func(string) (string, bool)) (swarmnet.SandboxSpec
 	steps := []func() error{
 		func() error { return in.attach(&out) },
 		func() (err error) { out.Ports, err = HostPorts(in.Publish); return err },
+		func() error { return in.publishExposed(&out) },
 		func() (err error) { out.Task.DNS.Servers, err = Addrs("dns", in.DNS); return err },
 		func() (err error) {
 			out.Task.Env, err = Env(append(slices.Clip(in.EnvLines), in.Env...), lookup)

@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"cmp"
+
+	"github.com/spf13/pflag"
+
+	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/daemon"
+)
+
+// workloadDefaults are the daemon's flags for all workloads of its node.
+type workloadDefaults struct {
+	capAdd, capDrop, ulimits []string
+	noNewPrivileges          bool
+}
+
+func (f *workloadDefaults) add(fl *pflag.FlagSet) {
+	fl.StringSliceVar(&f.capDrop, "default-cap-drop", nil,
+		"capability that workloads lack unless they add it, or ALL; repeatable")
+	fl.StringSliceVar(&f.capAdd, "default-cap-add", nil,
+		"capability that workloads keep despite --default-cap-drop ALL; repeatable")
+	fl.StringArrayVar(&f.ulimits, "default-ulimit", nil,
+		"NAME=SOFT[:HARD] for workloads that do not set it; repeatable (default nofile=65536:524288)")
+	fl.BoolVar(&f.noNewPrivileges, "no-new-privileges", false,
+		"set-user-id programs gain no rights in workloads, unless their --security-opt says otherwise")
+}
+
+func (f *workloadDefaults) apply(c *daemon.Config) error {
+	c.Privileges.NoNewPrivileges = &f.noNewPrivileges
+	return cmp.Or(
+		editCapabilities(&c.Privileges, "default-", f.capAdd, f.capDrop),
+		ulimitList(&c.Ulimits).put("default-ulimit", f.ulimits, parse.Ulimit),
+	)
+}

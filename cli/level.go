@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// levelOf returns the feature level that a server needs for a spec, or 0. An older server would accept the spec, and
+// silently lose the fields that it does not know.
+func levelOf(t swarmnet.TaskSpec) uint32 {
+	level := swarmnet.Task{Spec: t}.AgentLevel()
+	if len(t.Placement.Spread) > 0 || t.Health != nil && t.Health.ReportOnly {
+		return max(level, 3)
+	}
+	return level
+}
+
+// checkDaemonLevel returns an error if the node's daemon is too old for a spec.
+func checkDaemonLevel(ctx context.Context, local pb.LocalClient, t swarmnet.TaskSpec) error {
+	if levelOf(t) == 0 {
+		return nil
+	}
+	info, err := local.Info(ctx, &pb.InfoRequest{})
+	if err == nil && info.GetHighestFeatureLevel() < levelOf(t) {
+		return errors.New("the daemon is older than this command, and would ignore some of these flags: " +
+			"restart it with this version")
+	}
+	return err
+}
+
+// checkClusterLevel returns an error if the cluster's feature level is below level.
+func checkClusterLevel(ctx context.Context, control pb.ControlClient, level uint32) error {
+	if level == 0 {
+		return nil
+	}
+	c, err := control.GetCluster(ctx, &pb.GetClusterRequest{})
+	if has := max(1, c.GetFeatureLevel()); err == nil && has < level {
+		return fmt.Errorf("these flags need feature level %d, and the cluster has %d: upgrade all managers first; "+
+			"`swarmnet cluster info` shows the level", level, has)
+	}
+	return err
+}
