@@ -24,7 +24,7 @@ HISTORY   := $(shell git cat-file -e '$(FIRST)^{commit}' 2>/dev/null && echo yes
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
-.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules bench verify proto fmt clean
+.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules bench verify proto fmt clean
 all: build
 
 build:
@@ -51,7 +51,7 @@ e2e: build $(CNI)/stamp
 	$(E2E) $(SHORT) ./lab/... ./e2e/...
 
 # The long tests: everything with the race detector, all seeds, and the tests that -short leaves out or cuts.
-test-long: test-race e2e-long planted e2e-vm
+test-long: test-race e2e-long e2e-containers planted e2e-vm
 
 # The simulations, the managers' histories and the node's own state are one goroutine: all their seeds run without the race detector, a few with it.
 SEEDED := ./gossip ./internal/simulation ./agent/local/...
@@ -66,6 +66,12 @@ test-race: $(BIN)/nsexec
 LONG = $(shell awk -F'[^A-Za-z0-9]+' '/^func / { name = $$2 } name ~ /^Test/ && /testing\.Short|sequences\.Count/ { print name; name = "" }' lab/*_test.go e2e/*_test.go)
 e2e-long: build $(CNI)/stamp $(if $(HISTORY),$(OLD)) $(if $(shell command -v npm),$(NODE)/stamp)
 	NODE_PATH=$(NODE)/node_modules $(E2E) -run '^($(subst $() ,|,$(LONG)))$$' ./lab ./e2e
+
+# Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
+ENGINES := busybox-static containerd runc
+e2e-containers: build
+	.ci/install $(ENGINES)
+	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' ./e2e
 
 # Upgrades from the first version whose stored forms are kept, and back: see e2e/upgrade_test.go.
 $(OLD):

@@ -41,6 +41,8 @@ type Spec struct {
 	ResolvConf, Hosts string
 	// DNS is the address of the sandbox's resolver. The zero value means that it has none.
 	DNS netip.AddrPort
+	// Hold means that there is no command. The workload only keeps the resolver's sockets open until it is stopped.
+	Hold bool
 	// OwnNetwork means that the network namespace is the workload's own, so that it may change its settings.
 	OwnNetwork bool
 

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +31,7 @@ type shimSpec struct {
 	User     string         `json:"user,omitempty"`
 	Stdin    bool           `json:"stdin,omitempty"`
 	TTY      bool           `json:"tty,omitempty"`
+	Hold     bool           `json:"hold,omitempty"`
 
 	OwnNetwork  bool              `json:"own_network,omitempty"`
 	Sysctls     map[string]string `json:"sysctls,omitempty"`
@@ -84,15 +86,17 @@ func (s *shim) start(children *os.Root) (*copying, int, error) {
 		o.Go(func() { s.log.copy([]string{"stdout", "stderr"}[i], io.TeeReader(r, s.out.stream(i))) })
 	}
 	s.main = pid
-	s.rec.Phase, s.rec.StartedAt, s.rec.PID = executor.Running, time.Now(), daemonPID(children)
-	if s.rec.PID == 0 {
-		s.rec.PID = s.rec.ShimPID
-	}
+	s.running(cmp.Or(daemonPID(children), s.rec.ShimPID))
+	return o, 0, nil
+}
+
+// running records that the workload has started. The caller holds the lock.
+func (s *shim) running(pid int) {
+	s.rec.Phase, s.rec.StartedAt, s.rec.PID = executor.Running, time.Now(), pid
 	if err := s.save(false); err != nil {
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
 	s.tell()
-	return o, 0, nil
 }
 
 // lookup finds the command in the PATH of the task's environment.
@@ -208,6 +212,7 @@ func (s *shim) stop(sig syscall.Signal, grace time.Duration) {
 	defer s.mu.Unlock()
 	if !s.rec.Stopping {
 		s.rec.Stopping = true
+		close(s.stopped)
 		if s.main != 0 {
 			_ = syscall.Kill(s.main, sig)
 		}

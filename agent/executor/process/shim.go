@@ -47,6 +47,7 @@ type shim struct {
 	out     listeners                       // attached clients
 	kill    *time.Timer                     // fires at killAt, the end of a stop's grace
 	killAt  time.Time
+	stopped chan struct{} // closed at the first request to stop
 }
 
 // ShimMain runs a shim. args are the arguments after ShimArg. The working directory must be that of the task. It
@@ -73,6 +74,7 @@ func ShimMain(args []string) int {
 	syscall.Umask(0o022) // nor its umask
 	syscall.CloseOnExec(listenerFD)
 	s := &shim{clients: map[*net.UnixConn]bool{}, probes: map[int]chan syscall.WaitStatus{}, execs: map[execKey]int{}}
+	s.stopped = make(chan struct{})
 	s.rec = record{BootID: bootID(), Phase: executor.Starting}
 	if pid, err := os.Readlink("/proc/self"); err == nil { // this is still the daemon's /proc, with the daemon's process ids
 		s.rec.ShimPID, _ = strconv.Atoi(pid)
@@ -111,6 +113,10 @@ func (s *shim) run() error {
 	}
 	go s.accept(l.(*net.UnixListener))
 	s.onSignals()
+	if s.spec.Hold {
+		s.hold()
+		return nil
+	}
 
 	if err := syscall.Sethostname([]byte(s.spec.Hostname)); err != nil {
 		return fmt.Errorf("set the host name: %w", err)

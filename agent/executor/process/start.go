@@ -126,7 +126,7 @@ func prepare(dir string, spec executor.Spec, confined confinement, hidden []stri
 	}
 	return writeJSON(filepath.Join(dir, specFile), shimSpec{
 		Command: spec.Command, Env: environment(spec.Env, hostname), Dir: workDir, Hostname: hostname, DNS: spec.DNS, Run: spec.Run,
-		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY,
+		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY, Hold: spec.Hold,
 		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: hidden, Confinement: confined,
 	}, false)
 }

@@ -1,0 +1,10 @@
+package process
+
+// hold is the work of a shim without a command. It keeps the resolver's sockets open until it is told to stop.
+func (s *shim) hold() {
+	s.mu.Lock()
+	s.running(s.rec.ShimPID)
+	s.mu.Unlock()
+	<-s.stopped
+	s.end(0, "")
+}

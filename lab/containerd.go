@@ -1,0 +1,51 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// CanRunContainerd returns the reason why the nodes of a lab cannot run containerd on this machine, or nil.
+func CanRunContainerd() error {
+	if os.Geteuid() != 0 {
+		return errors.New("containers need root and containerd (apt install containerd)")
+	}
+	for _, program := range []string{"containerd", "ctr", "runc"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("containers need %s, which is not installed (apt install containerd)", program)
+		}
+	}
+	return nil
+}
+
+// The disabled plugins would write to the machine's /opt and /etc/cni, or load kernel modules.
+const containerdConfig = `version = 2
+disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.aufs"]
+`
+
+const containerdStart = `cd "$1"
+setsid containerd --config containerd.toml --root "$1/containerd" >>containerd.log 2>&1 </dev/null &
+echo $! >/run/containerd.pid
+until [ -S /run/containerd/containerd.sock ] && ctr --connect-timeout 1s version >/dev/null 2>&1; do
+	kill -0 $! 2>/dev/null || { tail -n 1 containerd.log; exit 1; }
+	sleep 0.05
+done`
+
+// StartContainerd starts containerd on a node, at its usual socket, and waits until it answers. Its process id is in
+// the node's /run/containerd.pid. Its images survive a power failure of the node.
+func (l *Lab) StartContainerd(ctx context.Context, node string) error {
+	dir := nodeDir(l.dir, node)
+	if err := os.WriteFile(filepath.Join(dir, "containerd.toml"), []byte(containerdConfig), 0o644); err != nil {
+		return err
+	}
+	r, err := l.Run(ctx, node, "sh", "-c", containerdStart, "sh", dir)
+	if err == nil && r.Code != 0 {
+		err = fmt.Errorf("containerd does not start on %s: %s", node, strings.TrimSpace(r.Stdout+r.Stderr))
+	}
+	return err
+}
