@@ -27,12 +27,26 @@ func TestGarbage(t *testing.T) {
 	if got := now(); got != least {
 		t.Errorf("at the start it is %d %%", got)
 	}
-	g.work()
+	g.work(shortWork)
 	if got := now(); got <= least || got != g.now {
 		t.Errorf("at work it is %d %%", got)
 	}
-	g.idle()
+	g.release()
 	if got := now(); got != least {
 		t.Errorf("idle again it is %d %%", got)
+	}
+}
+
+func TestOnlyLongWorkGetsRoomForGarbage(t *testing.T) {
+	g := newGarbage()
+	defer g.set(100)
+	for range 2 {
+		if g.work(shortWork / 2); g.now != least {
+			t.Errorf("after short work: %d %%", g.now)
+		}
+		if g.work(shortWork / 2); g.now <= least {
+			t.Errorf("after long work: %d %%", g.now)
+		}
+		g.release()
 	}
 }

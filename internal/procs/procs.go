@@ -35,14 +35,14 @@ func Sync() { syncs.Add(1) }
 // It also restores them when ctx ends. While the process works, Watch lets more garbage accumulate between collections.
 // If GOMAXPROCS or GOGC is set in the environment, it does not change that setting.
 func Watch(ctx context.Context) {
-	p := process{used: used, syncs: func() int64 { return syncs.Swap(0) }, narrow: func() {}, widen: func() {}, works: func() {}}
+	p := process{used: used, syncs: func() int64 { return syncs.Swap(0) }, narrow: func() {}, widen: func() {}, works: func(time.Duration) {}}
 	if os.Getenv("GOMAXPROCS") == "" {
 		p.narrow, p.widen = func() { runtime.GOMAXPROCS(1) }, runtime.SetDefaultGOMAXPROCS
 	}
 	if os.Getenv("GOGC") == "" {
 		g := newGarbage()
 		narrow := p.narrow
-		p.narrow, p.works = func() { narrow(); g.idle() }, g.work
+		p.narrow, p.works = func() { narrow(); g.release() }, g.work
 	}
 	watch(ctx, p)
 }
@@ -52,7 +52,7 @@ type process struct {
 	used          func() time.Duration
 	syncs         func() int64 // since the last call
 	narrow, widen func()
-	works         func() // called for each pulse in which it worked
+	works         func(cpu time.Duration) // called for each pulse in which it worked
 }
 
 func watch(ctx context.Context, p process) {
@@ -69,10 +69,10 @@ func watch(ctx context.Context, p process) {
 		}
 		used, now := p.used(), time.Now()
 		working := p.syncs() >= often || float64(used-last) >= busy*float64(now.Sub(at))
-		last, at = used, now
 		if working {
-			p.works()
+			p.works(used - last)
 		}
+		last, at = used, now
 		switch {
 		case working && quiet >= calm:
 			p.widen()

@@ -26,7 +26,7 @@ func TestWatch(t *testing.T) {
 		p := process{
 			used:   func() time.Duration { mu.Lock(); defer mu.Unlock(); return cpu },
 			syncs:  func() int64 { mu.Lock(); defer mu.Unlock(); n := synced; synced = 0; return n },
-			narrow: do("narrow"), widen: do("widen"), works: func() { mu.Lock(); defer mu.Unlock(); worked++ },
+			narrow: do("narrow"), widen: do("widen"), works: func(time.Duration) { mu.Lock(); defer mu.Unlock(); worked++ },
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
