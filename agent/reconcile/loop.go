@@ -27,11 +27,11 @@ type Config[D any] struct {
 	Slot func(ctx context.Context) (release func(), err error)
 	// Equal reports whether b need not be applied after a. If it is nil, every state is applied.
 	Equal func(a, b D) bool
-	// Resync is the interval at which an applied state is applied again to find drift. It is shortened by up to a
-	// tenth, so that many loops do not run at once. 0 means never.
+	// Resync is the interval at which an applied state is applied again to find drift. These passes run at the shared
+	// wake-ups of package pulse. 0 means never.
 	Resync time.Duration
-	// Single aligns the passes of Resync with the shared wake-ups of package pulse instead. It is for a loop that
-	// exists only once in the process.
+	// Single marks a loop that exists only once in the process. Other loops are one wake-up early now and then, so that
+	// they do not all run at once.
 	Single bool
 	// Drift is called with the changes of a pass (package plan) if the desired state had already been applied before.
 	// It must not block.
@@ -237,10 +237,10 @@ func (l *Loop[D]) next(st Status) time.Duration {
 		if l.cfg.Resync == 0 {
 			return time.Hour
 		}
-		if l.cfg.Single {
+		if l.cfg.Single || rand.N(4) > 0 {
 			return pulse.In(l.cfg.Resync)
 		}
-		return l.cfg.Resync - rand.N(l.cfg.Resync/10+1)
+		return pulse.In(l.cfg.Resync - min(pulse.Period, l.cfg.Resync/8))
 	}
 	d := l.cfg.MaxRetry
 	if st.Failures < 16 {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/pulse"
 )
 
 const (
@@ -177,7 +178,7 @@ func (m *Member) listen(ctx context.Context) (*memberlist.Memberlist, error) {
 }
 
 func (m *Member) tick(ctx context.Context) error {
-	tick, repair := time.NewTicker(tickPeriod), time.NewTicker(repairPeriod)
+	tick, repair := time.NewTicker(tickPeriod), time.NewTimer(pulse.In(repairPeriod))
 	defer tick.Stop()
 	defer repair.Stop()
 	for {
@@ -192,6 +193,7 @@ func (m *Member) tick(ctx context.Context) error {
 				tick.Stop()
 			}
 		case <-repair.C:
+			repair.Reset(pulse.In(repairPeriod))
 			m.withSpeaker((*gossip.Speaker).Repair)
 		}
 	}

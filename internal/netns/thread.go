@@ -2,9 +2,25 @@ package netns
 
 import (
 	"runtime"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
+
+var opened atomic.Pointer[Handle]
+
+// homeNamespace returns the namespace of all threads that are not locked. It stays open, because opening it costs as
+// much as a short visit to another namespace. The caller must be in it.
+func homeNamespace() (*Handle, error) {
+	if h := opened.Load(); h != nil {
+		return h, nil
+	}
+	h, err := Current()
+	if err == nil && !opened.CompareAndSwap(nil, h) {
+		h.Close()
+	}
+	return opened.Load(), err
+}
 
 // onThread calls fn on a locked thread and then returns the thread to its namespace. If this fails, the thread ends
 // with its goroutine, so that no other goroutine runs in the wrong namespace.
@@ -19,7 +35,7 @@ func onThread(fn func() error) error {
 			runtime.UnlockOSThread()
 			return
 		}
-		home, err := Current()
+		home, err := homeNamespace()
 		if err != nil {
 			runtime.UnlockOSThread()
 			done <- err
@@ -29,7 +45,6 @@ func onThread(fn func() error) error {
 		if unix.Setns(home.FD(), unix.CLONE_NEWNET) == nil {
 			runtime.UnlockOSThread()
 		}
-		home.Close()
 		done <- err
 	}()
 	return <-done
