@@ -115,8 +115,8 @@ flood: build
 schedules: build
 	SWARMNET_SCHEDULES=20 SWARMNET_CUT=30 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run CutAndHeal ./e2e
 
-bench: build $(BIN)/nsexec $(ETCD)
-	SWARMNET_BIN=$(BIN)/swarmnet $(GO) run ./bench
+bench: build $(BIN)/nsexec $(ETCD) $(if $(HISTORY),$(OLD))
+	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(if $(HISTORY),$(OLD)) $(GO) run ./bench
 
 # etcd, to compare with; a module apart, too.
 $(ETCD): bench/etcd/go.mod bench/etcd/go.sum

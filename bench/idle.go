@@ -4,9 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -14,39 +18,67 @@ const (
 	idleFor    = 60 * time.Second
 )
 
-// idleDaemons measures the CPU time and memory of idle daemons, on three managers and a worker with a few services.
-func idleDaemons(ctx context.Context, l *lab, out io.Writer) error {
-	if err := l.worker(ctx); err != nil {
-		return err
+// idleDaemons measures the CPU time and memory of idle daemons, on three managers and a worker with a few services. If
+// SWARMNET_OLD names another version, a second such cluster runs that one at the same time.
+func idleDaemons(ctx context.Context, _ *lab, out io.Writer) error {
+	programs := []string{os.Getenv("SWARMNET_BIN")}
+	if old := os.Getenv("SWARMNET_OLD"); old != "" {
+		programs = append(programs, old)
 	}
-	if _, err := l.swarm(ctx, "network", "create", "-d", "overlay", "idle"); err != nil {
-		return err
-	}
-	var names []string
-	for i := range 3 {
-		name := "idle" + strconv.Itoa(i)
-		names = append(names, name)
-		if _, err := l.swarm(ctx, "service", "create", "--name", name, "--replicas", "4", "--network", "idle",
-			"--publish", fmt.Sprintf("%d:80", 8100+i), "--", "swarmnet", "whoami"); err != nil {
+	rows := make([][]row, len(programs))
+	g, ctx := errgroup.WithContext(ctx)
+	for i, program := range programs {
+		l, err := newLab(ctx, program, fmt.Sprint("idle", i))
+		if err != nil {
 			return err
 		}
+		defer l.down()
+		g.Go(func() (err error) { rows[i], err = l.idle(ctx); return err })
 	}
-	defer l.swarm(context.Background(), append([]string{"service", "rm"}, names...)...)
-	if err := sleep(ctx, idleSettle); err != nil {
+	if err := g.Wait(); err != nil {
 		return err
+	}
+	all := rows[0]
+	for _, old := range rows[1:] {
+		for i, r := range rows[0] { // in order of size, so that a leader is compared with a leader
+			slices.Sort(r.s)
+			slices.Sort(old[i].s)
+			all = append(all, row{r.name + ", against the old version", "x", ratios(r.s, old[i].s)})
+		}
+	}
+	table(out, all...)
+	return nil
+}
+
+func (l *lab) idle(ctx context.Context) ([]row, error) {
+	if err := l.worker(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := l.swarm(ctx, "network", "create", "-d", "overlay", "idle"); err != nil {
+		return nil, err
+	}
+	for i := range 3 {
+		name := "idle" + strconv.Itoa(i)
+		if _, err := l.swarm(ctx, "service", "create", "--name", name, "--replicas", "4", "--network", "idle",
+			"--publish", fmt.Sprintf("%d:80", 8100+i), "--", "swarmnet", "whoami"); err != nil {
+			return nil, err
+		}
+	}
+	if err := sleep(ctx, idleSettle); err != nil {
+		return nil, err
 	}
 	nodes := []string{"n1", "n2", "n3", "n4"}
 	before, err := l.daemons(ctx, nodes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	began := time.Now()
 	if err := sleep(ctx, idleFor); err != nil {
-		return err
+		return nil, err
 	}
 	after, err := l.daemons(ctx, nodes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	passed := time.Since(began).Seconds()
 	var rows []row
@@ -63,8 +95,7 @@ func idleDaemons(ctx context.Context, l *lab, out io.Writer) error {
 		rows = append(rows, row{kind.name + ", of a core", "%", cpu}, row{kind.name + ", context switches", "/s", switches},
 			row{kind.name + ", memory", "MiB", memory}, row{kind.name + ", memory but the program's text", "MiB", private})
 	}
-	table(out, rows...)
-	return nil
+	return rows, nil
 }
 
 // worker boots another node as a worker.

@@ -16,8 +16,7 @@ type lab struct {
 	swarmnet, self, name string
 }
 
-func newLab(ctx context.Context) (*lab, error) {
-	bin := os.Getenv("SWARMNET_BIN")
+func newLab(ctx context.Context, bin, name string) (*lab, error) {
 	if bin == "" {
 		return nil, errors.New("SWARMNET_BIN must name the swarmnet binary: run `make bench`")
 	}
@@ -25,7 +24,7 @@ func newLab(ctx context.Context) (*lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &lab{swarmnet: bin, self: self, name: fmt.Sprintf("bench%d", os.Getpid())}
+	l := &lab{swarmnet: bin, self: self, name: fmt.Sprintf("%s%d", name, os.Getpid())}
 	if _, err := l.run(ctx, "lab", "up", "--name", l.name); err != nil {
 		l.down()
 		return nil, err

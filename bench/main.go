@@ -34,8 +34,8 @@ var scenarios = []scenario{
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
 }
 
-// withoutLab lists the scenarios that need no lab.
-var withoutLab = []string{"mesh", "programming", "still", "path", "endpoints"}
+// withoutLab lists the scenarios that do not use the common lab.
+var withoutLab = []string{"mesh", "idle", "programming", "still", "path", "endpoints"}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -75,7 +75,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		}
 		if l == nil && !slices.Contains(withoutLab, s.name) {
 			var err error
-			if l, err = newLab(ctx); err != nil {
+			if l, err = newLab(ctx, os.Getenv("SWARMNET_BIN"), "bench"); err != nil {
 				return err
 			}
 		}
