@@ -30,18 +30,33 @@ func (a *Agent) Leave(ctx context.Context) error {
 			own[id] = sb.Run > 0
 		}
 	}
-	ex, err := process.New(process.Config{Dir: a.cfg.tasksDir(), Logger: a.cfg.Logger})
-	if err != nil {
+	_, err := removeWorkloads(ctx, a.cfg, a.parts.sandboxes, own)
+	errs := []error{err}
+	if len(own) == 0 {
+		errs = append(errs, a.parts.balancer.Remove(ctx), a.parts.fabric.Remove(ctx), os.RemoveAll(a.cfg.tasksDir()))
+	}
+	if err := errors.Join(errs...); err != nil {
 		return err
+	}
+	return errors.Join(os.RemoveAll(a.cfg.assignmentsFile()), os.RemoveAll(a.cfg.gossipKeyFile()))
+}
+
+// removeWorkloads ends all workloads but those to keep, and deletes their sandboxes. It returns their number.
+func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[swarmnet.TaskID]bool) (int, error) {
+	ex, err := process.New(process.Config{Dir: cfg.tasksDir(), Logger: cfg.Logger})
+	if err != nil {
+		return 0, err
 	}
 	defer ex.Close()
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var errs []error
+	n := 0
 	for _, id := range ex.List() {
-		if own[id] {
+		if keep[id] {
 			continue
 		}
+		n++
 		wg.Go(func() {
 			err := end(ctx, ex, id)
 			mu.Lock()
@@ -50,21 +65,15 @@ func (a *Agent) Leave(ctx context.Context) error {
 		})
 	}
 	wg.Wait()
-	names, err := a.parts.sandboxes.List()
+	names, err := boxes.List()
 	errs = append(errs, err)
 	for _, name := range names {
-		if own[swarmnet.TaskID(name)] {
+		if keep[swarmnet.TaskID(name)] {
 			continue
 		}
-		errs = append(errs, a.parts.sandboxes.Delete(ctx, name))
+		errs = append(errs, boxes.Delete(ctx, name))
 	}
-	if len(own) == 0 {
-		errs = append(errs, a.parts.balancer.Remove(ctx), a.parts.fabric.Remove(ctx), os.RemoveAll(a.cfg.tasksDir()))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	return errors.Join(os.RemoveAll(a.cfg.assignmentsFile()), os.RemoveAll(a.cfg.gossipKeyFile()))
+	return n, errors.Join(errs...)
 }
 
 // end stops a task and removes it.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -30,6 +31,7 @@ type daemonFlags struct {
 	workloads                   workloadDefaults
 	dns                         []string
 	config, logLevel, logFormat string
+	pathsOnly                   bool // read only the directories and the socket from the file
 }
 
 func (a *app) daemonCmd() *cobra.Command {
@@ -42,7 +44,8 @@ func (a *app) daemonCmd() *cobra.Command {
 		if err != nil {
 			return usageError{err}
 		}
-		f.c.Logger = logger
+		f.c.Logger, f.c.NotifySocket = logger, os.Getenv("NOTIFY_SOCKET")
+		os.Unsetenv("NOTIFY_SOCKET") // plugins and tools must not inherit it
 		if f.c.DNS, err = parse.Addrs("dns", f.dns); err != nil {
 			return usageError{err}
 		}
@@ -59,6 +62,7 @@ func (a *app) daemonCmd() *cobra.Command {
 		defer cancel()
 		return daemon.Run(ctx, f.c)
 	}}
+	cmd.AddCommand(a.daemonResetCmd())
 	fl := cmd.Flags()
 	fl.StringVar(&f.config, "config", "", "YAML file that sets any of these flags; the command line takes precedence")
 	fl.StringVar(&f.c.DataDir, "data-dir", "/var/lib/swarmnet", "directory for persistent state")

@@ -27,6 +27,9 @@ func (f *daemonFlags) load(fl *pflag.FlagSet) error {
 	}
 	var errs []error
 	for _, name := range sortedKeys(settings) {
+		if f.pathsOnly && name != "data-dir" && name != "run-dir" && name != "socket" {
+			continue
+		}
 		if err := applySetting(fl, name, new(settings[name])); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", f.config, err))
 		}

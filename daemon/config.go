@@ -20,6 +20,8 @@ type Config struct {
 	DataDir    string // persistent state; default /var/lib/swarmnet
 	RunDir     string // runtime files: sockets, namespaces, tasks; default /run/swarmnet
 	SocketPath string // of the local API; default RunDir/swarmnet.sock
+	// NotifySocket is the socket at which systemd waits for the daemon to be ready; default: none.
+	NotifySocket string
 	// ListenAddr is the HOST:PORT of the managers' mTLS listener. By default, it listens on port 4747 of every address.
 	ListenAddr string
 	// AdvertiseAddr is the HOST[:PORT] at which other nodes reach this one; default: the host's only address.

@@ -51,6 +51,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	if err := linkDataDir(cfg); err != nil {
+		cfg.Logger.Warn("`swarmnet daemon reset` will need --data-dir", "err", err)
+	}
 	contacts, err := cfg.contacts()
 	if err != nil {
 		l.Close()
@@ -89,6 +92,7 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	g.Go(func() error { return d.runMembers(ctx) })
 	g.Go(func() error { return serve(ctx, d.localServer(), l) })
+	d.notifyReady(ctx)
 	return g.Wait()
 }
 
@@ -246,6 +250,9 @@ func (d *daemon) manager() (*manager.Manager, error) {
 	return nil, status.Error(codes.FailedPrecondition, "this node is a worker: run cluster commands on a manager, or promote this node there with `swarmnet node promote`")
 }
 
+// errLocked begins the error of lockDir for a directory in use.
+var errLocked = errors.New("another daemon uses")
+
 // lockDir locks the data directory, so that two daemons cannot use it at the same time.
 func lockDir(dir string) (func(), error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
@@ -254,7 +261,7 @@ func lockDir(dir string) (func(), error) {
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("another daemon uses %s: stop it first, or give this one another --data-dir", dir)
+		return nil, fmt.Errorf("%w %s: stop it first, or give this one another --data-dir", errLocked, dir)
 	}
 	return func() { f.Close() }, nil
 }

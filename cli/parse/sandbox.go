@@ -155,7 +155,7 @@ func stopTimeout(seconds int) (time.Duration, error) {
 
 // Seconds parses a number of seconds. It must not be negative.
 func Seconds(flag string, seconds int) (time.Duration, error) {
-	if seconds < 0 || seconds > 1<<31 {
+	if seconds < 0 || int64(seconds) > 1<<31 {
 		return 0, fmt.Errorf("--%s %d: a number of seconds from 0 is wanted", flag, seconds)
 	}
 	return time.Duration(seconds) * time.Second, nil

@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/swarmnet/swarmnet/internal/nl"
+	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
+)
+
+// Undone describes the changes of Reset.
+type Undone struct {
+	Workloads int      // the number of tasks and sandboxes that were removed
+	Restored  []string // settings that have their former values again, as NAME=VALUE
+	Kept      []string // objects that stay, each with the reason
+}
+
+// OnHost reports whether an agent has set up this host, and whether its namespaces are in runDir.
+func OnHost(runDir string) (setUp, inRunDir bool, err error) {
+	host, err := nl.Open("")
+	if err != nil {
+		return false, false, err
+	}
+	defer host.Close()
+	_, missing := os.Stat(Config{RunDir: runDir}.fabricFile())
+	_, setUp, err = host.Link(okernel.HostLink)
+	return setUp, missing == nil, err
+}
+
+// Reset ends all workloads, removes all objects of agents from the kernel and the run directory, and restores the
+// host's settings. No agent may be running. After an error, Reset may be called again.
+func Reset(ctx context.Context, cfg Config) (Undone, error) {
+	cfg = cfg.withDefaults()
+	done := Undone{Restored: []string{}, Kept: []string{}}
+	p, err := newParts(cfg, nil)
+	if err != nil {
+		return done, err
+	}
+	if done.Workloads, err = removeWorkloads(ctx, cfg, p.sandboxes, nil); err != nil {
+		return done, err
+	}
+	p.sandboxes.PruneAttachments(ctx, func(string) bool { return false })
+	err = errors.Join(p.sandboxes.PruneParents(ctx, nil), p.balancer.Remove(ctx), p.fabric.Remove(ctx))
+	if err != nil {
+		return done, err
+	}
+	if err := restoreSysctls(cfg.sysctlFile(), &done); err != nil {
+		return done, err
+	}
+	_ = os.Remove(cfg.netnsDir()) // it stays if it has namespaces of others
+	return done, errors.Join(os.RemoveAll(cfg.tasksDir()), os.RemoveAll(cfg.sysctlFile()))
+}
+
+// restoreSysctls undoes the changes in a record, the newest first.
+func restoreSysctls(record string, done *Undone) error {
+	changes, err := nl.RecordedSysctls(record)
+	if err != nil {
+		return err
+	}
+	host, err := nl.Open("")
+	if err != nil {
+		return err
+	}
+	defer host.Close()
+	links, err := host.Links()
+	if err != nil {
+		return err
+	}
+	forwards6 := false
+	for _, s := range slices.Backward(changes) {
+		if link := newRoutedLink(s, links); link != "" {
+			done.Kept = append(done.Kept, fmt.Sprintf("%s=%s: %s may need it", s.Name(), s.Set, link))
+			forwards6 = forwards6 || s.Key == "net/ipv6/conf/all/forwarding"
+			continue
+		}
+		if forwards6 && path.Base(s.Key) == "accept_ra" {
+			done.Kept = append(done.Kept, fmt.Sprintf("%s=%s: a host that forwards needs it", s.Name(), s.Set))
+			continue
+		}
+		undone, err := host.UndoSysctl(s)
+		if err != nil {
+			return err
+		}
+		if undone {
+			done.Restored = append(done.Restored, s.Name()+"="+s.Was)
+		}
+	}
+	return nil
+}
+
+// newRoutedLink returns a bridge or tunnel that has appeared after s turned forwarding on, or "". Its owner, such as
+// Docker or a VPN, has found forwarding on, and would not turn it on again.
+func newRoutedLink(s nl.SysctlChange, links []nl.Link) string {
+	if len(s.With) == 0 { // not about forwarding
+		return ""
+	}
+	for _, l := range links {
+		ofLink := func(with nl.SysctlChange) bool { return path.Base(path.Dir(with.Key)) == l.Name }
+		if slices.Contains([]string{"bridge", "tuntap", "wireguard"}, l.Kind) && !slices.ContainsFunc(s.With, ofLink) {
+			return l.Name
+		}
+	}
+	return ""
+}

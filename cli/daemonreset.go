@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/daemon"
+)
+
+func (a *app) daemonResetCmd() *cobra.Command {
+	var (
+		f      = daemonFlags{pathsOnly: true}
+		o      daemon.ResetOptions
+		format string
+	)
+	cmd := &cobra.Command{Use: "reset", Short: "Remove everything of swarmnet from this host", Args: exactly(),
+		Long: `Remove everything of swarmnet from this host: tasks and sandboxes, namespaces, interfaces, firewall
+and routing rules, and the daemon's files. Kernel settings that the daemon has changed get their
+former values. Stop the daemon first.
+
+It refuses a manager without which the cluster would have no quorum.`,
+		Example: `  swarmnet daemon reset --check
+  swarmnet daemon reset --keep-data`,
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := checkJSONFlag(format); err != nil {
+			return err
+		}
+		if cmd.Flags().Changed("host") || !strings.HasPrefix(a.host, "unix://") {
+			return usagef("`swarmnet daemon reset` acts on this host, not on %s: "+
+				"run it without --host and SWARMNET_HOST", a.host)
+		}
+		if cmd.Parent().Flags().NFlag() > 0 { // they would be ignored, and other directories would be deleted
+			return usagef("the flags of `swarmnet daemon reset` come after the word reset")
+		}
+		if err := f.load(cmd.Flags()); err != nil {
+			return err
+		}
+		f.c.Logger = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		r, err := daemon.Reset(cmd.Context(), f.c, o)
+		switch {
+		case errors.Is(err, fs.ErrPermission):
+			return fmt.Errorf("%w: run it as root", err)
+		case err != nil:
+			return err
+		case format != "":
+			return a.printLine(r)
+		case o.Check:
+			fmt.Fprintln(a.stdout, "This host can be reset.")
+		default:
+			a.printReset(r)
+		}
+		return nil
+	}
+	fl := cmd.Flags()
+	fl.BoolVarP(&o.Force, "force", "f", false, "reset even if the cluster loses its quorum or its only manager")
+	fl.BoolVar(&o.KeepData, "keep-data", false, "keep the data directory: the node comes back when the daemon starts")
+	fl.BoolVar(&o.Check, "check", false, "change nothing, and fail if the cluster needs this node; the daemon may run")
+	fl.StringVar(&f.config, "config", "", "YAML file of the daemon, for its directories")
+	fl.StringVar(&f.c.DataDir, "data-dir", "",
+		"directory for persistent state (default: that of the last daemon since boot, or /var/lib/swarmnet)")
+	fl.StringVar(&f.c.RunDir, "run-dir", "/run/swarmnet", "directory for runtime files")
+	fl.StringVar(&f.c.SocketPath, "socket", "", "socket of the local API (default RUN-DIR/swarmnet.sock)")
+	addJSONFlag(cmd, &format)
+	return cmd
+}
+
+func (a *app) printReset(r daemon.ResetResult) {
+	fmt.Fprintf(a.stdout, "This host is reset. Tasks and sandboxes removed: %d\n", r.Workloads)
+	for _, s := range r.Restored {
+		fmt.Fprintln(a.stdout, "Restored", s)
+	}
+	for _, s := range r.Kept {
+		fmt.Fprintln(a.stdout, "Kept", s)
+	}
+	if r.Node == "" {
+		return
+	}
+	id := swarmnet.ShortID(r.Node)
+	steps := "`swarmnet node rm " + id + "`"
+	if r.Manager {
+		steps = "`swarmnet node demote " + id + "` and " + steps
+	}
+	fmt.Fprintf(a.stderr, "The cluster still lists this node. If it is gone for good, run %s on a manager.\n", steps)
+}

@@ -1,0 +1,168 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet/agent"
+)
+
+// ResetOptions are the choices of Reset.
+type ResetOptions struct {
+	Force    bool // reset even a manager that its cluster needs
+	KeepData bool // keep the data directory, so that the node comes back with the next daemon
+	Check    bool // change nothing; the daemon may be running
+}
+
+// ResetResult describes the changes of Reset.
+type ResetResult struct {
+	agent.Undone
+	Node    string // the node's id in the cluster that still lists it; empty if there is none
+	Manager bool   // that cluster counts it as a manager
+}
+
+// dataLink is a symbolic link in the run directory to the data directory of the same daemon.
+const dataLink = "data-dir"
+
+// dataNames are the entries of a data directory, in the order of their deletion. The membership goes first and the
+// lock last, so that a daemon can start after an interrupted reset, and another reset can finish it.
+var dataNames = []string{"node.json", "removed.json", "identity", "agent", "manager", "local", "lock"}
+
+// linkDataDir notes the data directory in the run directory, for Reset.
+func linkDataDir(cfg Config) error {
+	target, err := filepath.Abs(cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	link := filepath.Join(cfg.RunDir, dataLink)
+	_ = os.Remove(link) // if it stays, Symlink fails
+	return os.Symlink(target, link)
+}
+
+// Reset removes everything of a stopped daemon from the host. If cfg has no DataDir, it uses that of the last daemon
+// in cfg.RunDir. It deletes only files with names that a daemon uses. After an error, it may be called again.
+func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error) {
+	var r ResetResult
+	cfg, err := resetConfig(cfg, o.Force)
+	if err != nil {
+		return r, err
+	}
+	hasData, err := isDataDir(cfg.DataDir)
+	if err != nil {
+		return r, err
+	}
+	if hasData {
+		if r, err = checkMembership(ctx, cfg.DataDir, o); err != nil && !o.Force {
+			return r, err
+		}
+	}
+	if o.Check {
+		return r, nil
+	}
+	running := errors.New("the daemon is running: stop it first, as with `systemctl stop swarmnet`")
+	if c, err := net.DialTimeout("unix", cfg.SocketPath, time.Second); err == nil {
+		c.Close()
+		return r, running
+	}
+	if hasData {
+		unlock, err := lockDir(cfg.DataDir)
+		if errors.Is(err, errLocked) {
+			return r, running
+		} else if err != nil {
+			return r, err
+		}
+		defer unlock()
+	}
+	r.Undone, err = agent.Reset(ctx, agent.Config{RunDir: cfg.RunDir, CNIDir: cfg.cniDir(), Logger: cfg.Logger})
+	if err != nil {
+		return r, fmt.Errorf("cannot take everything off this host: %w", err)
+	}
+	if info, err := os.Lstat(cfg.SocketPath); err == nil && info.Mode().Type() == fs.ModeSocket {
+		if err := os.Remove(cfg.SocketPath); err != nil {
+			return r, err
+		}
+	}
+	if hasData && o.KeepData {
+		r.Kept = append(r.Kept, cfg.DataDir+": the node's data")
+	} else if hasData {
+		if err := r.clearDir(cfg.DataDir, dataNames); err != nil {
+			return r, err
+		}
+	}
+	err = r.clearDir(cfg.RunDir, []string{dataLink})
+	return r, err
+}
+
+// resetConfig completes cfg. It returns an error if the directories are not those of this host's daemon.
+func resetConfig(given Config, force bool) (Config, error) {
+	cfg, err := given.withDefaults()
+	if err != nil {
+		return cfg, err
+	}
+	linked, err := os.Readlink(filepath.Join(cfg.RunDir, dataLink))
+	if errors.Is(err, fs.ErrPermission) {
+		return cfg, err
+	}
+	if linked != "" {
+		if given.DataDir == "" {
+			cfg.DataDir = linked
+		}
+		used, err := os.Stat(linked)
+		if asked, _ := os.Stat(cfg.DataDir); err == nil && !os.SameFile(used, asked) {
+			return cfg, fmt.Errorf("the daemon of %s has its data in %s, not in %s: give that as --data-dir",
+				cfg.RunDir, linked, cfg.DataDir)
+		}
+		return cfg, nil
+	}
+	setUp, inRunDir, err := agent.OnHost(cfg.RunDir)
+	if err != nil || inRunDir || force {
+		return cfg, err
+	}
+	if tasks, _ := os.ReadDir(filepath.Join(cfg.RunDir, "tasks")); setUp || len(tasks) > 0 {
+		return cfg, fmt.Errorf("%s is not the run directory of this host's daemon: "+
+			"give the daemon's --config or --run-dir, or --force if its directory is lost", cfg.RunDir)
+	}
+	return cfg, nil
+}
+
+// isDataDir reports whether a daemon has used dir for its data.
+func isDataDir(dir string) (bool, error) {
+	info, err := os.Lstat(filepath.Join(dir, "lock"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && info.Mode().IsRegular(), err
+}
+
+// clearDir deletes the named entries of dir with their temporary and old copies, and then dir if it is empty.
+func (r *ResetResult) clearDir(dir string, names []string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, name := range names {
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+			rest, ours := strings.CutPrefix(e.Name(), name)
+			ours = ours && (rest == "" || rest == ".tmp" || strings.HasPrefix(rest, ".old-"))
+			if ours && err == nil {
+				err = os.RemoveAll(filepath.Join(dir, e.Name()))
+			}
+			return ours
+		})
+	}
+	for _, e := range entries {
+		r.Kept = append(r.Kept, filepath.Join(dir, e.Name())+": not a file of the daemon")
+	}
+	if len(entries) == 0 && err == nil {
+		_ = os.Remove(dir) // it may be a mount point
+	}
+	return err
+}

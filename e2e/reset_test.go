@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/daemon"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// onHost runs a shell script on a node and returns its output. Every command must succeed.
+func (c cluster) onHost(node, script string) string {
+	c.t.Helper()
+	r, err := c.Run(c.t.Context(), node, "sh", "-ec", script)
+	if err != nil || r.Code != 0 {
+		c.t.Fatalf("%s: %s: %+v, %v", node, script, r, err)
+	}
+	return strings.TrimSpace(r.Stdout)
+}
+
+// stopForReset kills a node's daemon and returns its data directory.
+func (c cluster) stopForReset(node string) string {
+	c.t.Helper()
+	if err := c.Stop(node, true); err != nil {
+		c.t.Fatal(err)
+	}
+	return c.onHost(node, "readlink /run/swarmnet/data-dir")
+}
+
+func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
+	t.Parallel()
+	c := hosts(t, 1)
+	const state = `ip -o link; ip rule; nft list ruleset; grep -c nsfs /proc/mounts || :; grep -lx sleep /proc/*/comm || :
+		cd /proc/sys/net; grep . ipv4/ip_forward ipv?/conf/*/forwarding ipv?/conf/*/accept_r*`
+	// The kernel overwrites the last two settings whenever ip_forward changes.
+	c.onHost("n1", `nft add table inet theirs; cd /proc/sys/net/ipv4
+		echo 0 >ip_forward; echo 1 >conf/eth0/forwarding; echo 0 >conf/all/accept_redirects`)
+	before := c.onHost("n1", state)
+	c.must("n1", "network", "create", "--ipv6", "six")
+	c.box("box", "--network", "six", "--publish", "8080:80")
+
+	c.refused("n1", 1, []string{"the daemon is running"}, "daemon", "reset", "--force")
+	data, other := c.stopForReset("n1"), t.TempDir()
+	c.refused("n1", 1, []string{data, other}, "daemon", "reset", "--data-dir", other)
+	c.refused("n1", 1, []string{"not the run directory"}, "daemon", "reset", "--run-dir", other, "--data-dir", data)
+	c.refused("n1", 2, []string{"acts on this host"}, "--host", "192.0.2.1:4747", "daemon", "reset")
+	c.refused("n1", 2, []string{"after the word reset"}, "daemon", "--data-dir", other, "reset")
+
+	c.onHost("n1", "touch "+data+"/manager.backup")
+	for _, workloads := range []int{1, 0} {
+		r := decode[daemon.ResetResult](t, c.must("n1", "daemon", "reset", "--data-dir", data, "--format", "json"))
+		if r.Workloads != workloads {
+			t.Errorf("%+v, want %d workloads", r, workloads)
+		}
+		if after := c.onHost("n1", state); after != before {
+			t.Errorf("the host was\n%s\nand is\n%s", before, after)
+		}
+		if left := c.onHost("n1", "ls -A "+data+"; find /run -path '*swarmnet*'"); left != "manager.backup" {
+			t.Errorf("these files are left: %s", left)
+		}
+	}
+}
+
+func TestE2EResetKeepsForwardingForANewBridge(t *testing.T) {
+	t.Parallel()
+	c := hosts(t, 1)
+	c.onHost("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
+	c.box("box")
+	c.onHost("n1", "ip link add docker0 type bridge")
+	c.stopForReset("n1")
+	out := c.must("n1", "daemon", "reset")
+	if !strings.Contains(out, "docker0 may need it") || c.onHost("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
+		t.Errorf("forwarding is not kept: %s", out)
+	}
+}
+
+func TestE2EResetProtectsTheQuorum(t *testing.T) {
+	t.Parallel()
+	c := up(t)
+	c.createWeb()
+	c.stopForReset("n3")
+	c.must("n3", "daemon", "reset", "--keep-data")
+	c.refused("n2", 1, []string{"no quorum", "1 of 3", "192.0.2.3"}, "daemon", "reset", "--check")
+	if err := c.Start(t.Context(), "n3"); err != nil {
+		t.Fatal(err)
+	}
+	c.answers(web("n3"))
+	c.must("n1", "node", "demote", "n2", "n3")
+	labtest.Eventually(t, "n1 to be the only manager", func() error {
+		r, err := c.Run(t.Context(), "n1", "swarmnet", "daemon", "reset", "--check", "--keep-data")
+		if r.Code != 1 || !strings.Contains(r.Stderr, "only manager") {
+			return fmt.Errorf("%+v, %v", r, err)
+		}
+		return nil
+	})
+	data := c.stopForReset("n1")
+	c.refused("n1", 1, []string{"only manager", "--force"}, "daemon", "reset")
+	c.onHost("n1", "test -d "+data+"/manager; swarmnet daemon reset --force; test ! -e "+data)
+}
