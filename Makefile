@@ -163,8 +163,10 @@ $(NODE)/stamp: tools/node/package.json tools/node/package-lock.json
 	cd $(NODE) && npm ci --ignore-scripts --no-audit --no-fund
 	touch $@
 
+include deploy/release.mk
+
 fmt:
 	gofmt -w $$(git ls-files '*.go')
 
 clean:
-	rm -rf bin .cache
+	rm -rf bin dist .cache

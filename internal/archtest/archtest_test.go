@@ -52,7 +52,7 @@ var rules = []struct {
 	{"", "github.com/containernetworking/cni", []string{"driver/cni", "internal/cnitest"}, "driver/cni alone calls CNI plugins"},
 	{"", "go.etcd.io/raft/v3", []string{"manager/raftnode"}, "raftnode alone knows raft"},
 	{"manager/raftnode", module + "/manager/state", nil, "raftnode knows nothing of what it replicates"},
-	{"", "github.com/spf13/cobra", []string{"cli", "cmd", "lab"}, "only the command line parses a command line"},
+	{"", "github.com/spf13/cobra", []string{"cli", "cmd", "lab", "internal/docgen"}, "only the command line parses a command line"},
 	{"overlay", module + "/manager", nil, "the data path does not know the managers"},
 	{"ingress", module + "/manager", nil, "the data path does not know the managers"},
 }

@@ -1,0 +1,29 @@
+# The deb and the rpm. tools/release sets version and architecture. The sources are the files of the archive, and the
+# scripts of this directory after common.sh.
+name: swarmnet
+section: net
+priority: optional
+maintainer: The swarmnet authors
+homepage: https://github.com/swarmnet/swarmnet
+license: Apache-2.0
+description: |-
+  Overlay networks, services and published ports for clusters of hosts
+  swarmnet connects programs on several Linux hosts: by named networks, by names
+  and virtual addresses of services, and by ports published on every host.
+recommends: [kmod]
+rpm: {buildhost: swarmnet} # the builder's name would make builds differ
+contents:
+  - {src: swarmnet, dst: /usr/bin/swarmnet}
+  - {src: swarmnet.service, dst: /usr/lib/systemd/system/swarmnet.service}
+  - {src: swarmnet-tasks.service, dst: /usr/lib/systemd/system/swarmnet-tasks.service}
+  - {dst: /etc/swarmnet, type: dir}
+  - {src: daemon.yaml, dst: /etc/swarmnet/daemon.yaml, type: "config|noreplace"}
+  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/swarmnet.conf, type: config, packager: deb}
+  - {src: man/*, dst: /usr/share/man/man8/}
+  - {src: completion/swarmnet.bash, dst: /usr/share/bash-completion/completions/swarmnet}
+  - {src: completion/_swarmnet, dst: /usr/share/zsh/vendor-completions/_swarmnet, packager: deb}
+  - {src: completion/_swarmnet, dst: /usr/share/zsh/site-functions/_swarmnet, packager: rpm}
+  - {src: completion/swarmnet.fish, dst: /usr/share/fish/vendor_completions.d/swarmnet.fish}
+  - {dst: /usr/share/doc/swarmnet, type: dir}
+  - {src: LICENSE, dst: /usr/share/doc/swarmnet/copyright}
+scripts: {postinstall: postinst.sh, preremove: prerm.sh, postremove: postrm.sh}

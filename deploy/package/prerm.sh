@@ -1,0 +1,18 @@
+# An upgrade stops nothing. dpkg deletes the data later, if it purges; rpm has no such step.
+case "$1" in
+remove) set -- --keep-data ;;
+0) set -- ;;
+*) exit 0 ;;
+esac
+[ ! -f /etc/swarmnet/daemon.yaml ] || set -- "$@" --config /etc/swarmnet/daemon.yaml
+
+if booted; then
+  /usr/bin/swarmnet daemon reset --check "$@" >/dev/null
+  systemctl stop swarmnet.service
+  /usr/bin/swarmnet daemon reset "$@"
+  systemctl stop swarmnet-tasks.service
+  systemctl reset-failed swarmnet.service swarmnet-tasks.service 2>/dev/null || true
+elif live && [ -d /run/swarmnet ]; then
+  /usr/bin/swarmnet daemon reset "$@"
+fi
+autostart disable

@@ -1,0 +1,49 @@
+# Packages, releases, and their tests. The Makefile includes this file.
+DIST      ?= dist
+ARCHS     ?= amd64 arm64
+PACKER    := .cache/release/release
+HOSTS     := $(CURDIR)/.cache/hosts
+SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
+
+.PHONY: packages release test-deploy e2e-hosts e2e-hosts-vm hosts-packages
+
+packages: KINDS := deb,rpm
+release: KINDS := deb,rpm,archive,image,components
+packages release: $(PACKER)
+	stage=$$(mktemp -d); trap 'rm -rf "$$stage"' EXIT; \
+	TZ=UTC SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) $(GO) run ./internal/docgen "$$stage/docs"; \
+	for arch in $(ARCHS); do \
+	  GOOS=linux GOARCH=$$arch $(GO) build -ldflags '$(LDFLAGS)' -o "$$stage/$$arch/swarmnet" ./cmd/swarmnet; \
+	done; \
+	$(PACKER) -stage "$$stage" -out '$(DIST)' -version '$(VERSION)' -time $(SOURCE_DATE_EPOCH) -kinds $(KINDS) $(ARCHS)
+
+# nfpm and the libraries for images and components live in a module apart.
+$(PACKER): $(wildcard tools/release/*)
+	cd tools/release && $(GO) build -o $(CURDIR)/$@ .
+
+# Two releases are equal, `go install` works, and the files for Vagrant and Kind are valid.
+test-deploy:
+	cd tools/release && $(TEST) -count=1 -timeout 30m .
+
+# The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
+SWARMNET_E2E ?= hosts
+ONHOSTS = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(HOSTS) $(TEST) -count=1 -timeout 40m -v ./e2e/hosts
+e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(HOSTS)/root)
+	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
+
+# The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
+e2e-hosts-vm: build hosts-packages $(HOSTS)/root
+	$(GO) run ./e2e/vm -fetch
+	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
+
+hosts-packages:
+	$(MAKE) -s packages ARCHS=$$($(GO) env GOARCH) VERSION=v0.0.1 DIST=$(HOSTS)/packages/old
+	$(MAKE) -s packages ARCHS=$$($(GO) env GOARCH) VERSION=v0.0.2 DIST=$(HOSTS)/packages/new
+
+$(HOSTS)/root:
+	@[[ $$(id -u) == 0 ]] && hash mmdebstrap systemd-nspawn || \
+	  { echo "the systemd machines need root, mmdebstrap and systemd-container; SWARMNET_E2E=lab does not"; exit 1; }
+	rm -rf $@.tmp && mkdir -p $(HOSTS)
+	unshare --mount mmdebstrap --quiet --variant=apt --include=systemd-sysv,iproute2,kmod,nftables,sudo,rpm \
+	  bookworm $@.tmp </dev/null
+	mv $@.tmp $@
