@@ -1,0 +1,65 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"strings"
+	"testing"
+
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+	"sigs.k8s.io/json"
+	kind "sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
+	"sigs.k8s.io/yaml"
+)
+
+// decode reads the documents of a file in deploy/kind as strictly as an API server does.
+func decode(t *testing.T, name string, into ...any) {
+	b, err := os.ReadFile("../../deploy/kind/" + name)
+	check(t, err)
+	documents := strings.Split(string(b), "\n---\n")
+	if len(documents) != len(into) {
+		t.Fatalf("%s has %d documents, want %d", name, len(documents), len(into))
+	}
+	for i, text := range documents {
+		b, err := yaml.YAMLToJSONStrict([]byte(text))
+		check(t, err)
+		if unknown, err := json.UnmarshalStrict(b, into[i]); err != nil || len(unknown) > 0 {
+			t.Fatalf("%s: %v %v", name, err, unknown)
+		}
+	}
+}
+
+func TestKindManifests(t *testing.T) {
+	var (
+		cluster   kind.Cluster
+		namespace core.Namespace
+		set       apps.DaemonSet
+	)
+	decode(t, "cluster.yaml", &cluster)
+	decode(t, "daemonset.yaml", &namespace, &set)
+	if len(cluster.Nodes) != 3 {
+		t.Errorf("the cluster has %d nodes", len(cluster.Nodes))
+	}
+	if set.GroupVersionKind() != apps.SchemeGroupVersion.WithKind("DaemonSet") || set.Namespace != namespace.Name ||
+		!maps.Equal(set.Spec.Selector.MatchLabels, set.Spec.Template.Labels) {
+		t.Errorf("the DaemonSet has a wrong kind, namespace or selector: %+v", set)
+	}
+	// With --help, an unknown flag is still an error.
+	sh(t, "../..", `go run ./cmd/swarmnet "$@" --help`, set.Spec.Template.Spec.Containers[0].Args...)
+}
+
+func TestVagrantfile(t *testing.T) {
+	need(t, "vagrant")
+	sh(t, "../..", `cp -r deploy "$1"; cd "$1"; mkdir dist; touch dist/swarmnet_1.0.0_amd64.deb
+		export VAGRANT_HOME=$PWD/home VAGRANT_CHECKPOINT_DISABLE=1
+		cd deploy/vagrant
+		vagrant validate --ignore-provider
+		SWARMNET_BARE=1 vagrant validate --ignore-provider`, t.TempDir())
+}
+
+func TestShellScripts(t *testing.T) {
+	need(t, "shellcheck")
+	sh(t, "../../deploy", `shellcheck -x -P SCRIPTDIR form.sh kind/*.sh vagrant/*.sh
+		for script in package/p*.sh; do cat package/common.sh $script | shellcheck -; done`)
+}
