@@ -37,31 +37,21 @@ func TestE2EManual(t *testing.T) {
 	}
 }
 
-// installed replaces the commands that install swarmnet on a host, because the nodes of a lab need no installation.
-// It checks that the files to install exist.
+// installed replaces the command that installs swarmnet on a host, because the nodes of a lab need no installation.
+// e2e/hosts runs the real one.
 const installed = `sudo() { "$@"; }
-install() { [ -s "${*: -2:1}" ]; }
-systemctl() { grep -q '^ExecStart=.*swarmnet daemon' swarmnet.service; }
+apt() { :; }
 `
 
 // onNodes runs the blocks that name nodes. The nodes are in one cluster, unless the page itself creates it.
 func onNodes(t *testing.T, page string, blocks []manual.Block) {
 	var c cluster
 	dir := t.TempDir()
-	for name, file := range map[string]string{"swarmnet": binary, "swarmnet.service": "../deploy/swarmnet.service"} {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), b, 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
 	for _, b := range blocks {
 		for _, node := range b.Nodes() {
 			switch {
 			case c.Lab != nil:
-			case strings.Contains(b.Text, "systemctl"), strings.Contains(b.Text, "swarmnet cluster init"):
+			case strings.Contains(b.Text, "apt install"), strings.Contains(b.Text, "swarmnet cluster init"):
 				c = hosts(t, 4)
 			default:
 				c = up(t)

@@ -40,10 +40,11 @@ func run(ctx context.Context, args []string) (int, error) {
 	timeout := fl.Duration("timeout", 10*time.Minute, "when the machine is switched off at the latest")
 	accel := fl.String("accel", "", "kvm or tcg (default: kvm where /dev/kvm can be opened)")
 	memory := fl.Int("memory", 3072, "the guest's memory, MiB")
+	fetch := fl.Bool("fetch", false, "only get the emulator, and the kernel into CACHE/root")
 	if err := fl.Parse(args); err != nil {
 		return 2, err
 	}
-	if fl.NArg() != 1 {
+	if fl.NArg() != 1 && !*fetch {
 		return 2, errors.New("which script to run? (vm [flags] SCRIPT)")
 	}
 	emulator, err := findEmulator(ctx)
@@ -53,6 +54,9 @@ func run(ctx context.Context, args []string) (int, error) {
 	k, err := fetchKernel(ctx, *cache)
 	if err != nil {
 		return 1, err
+	}
+	if *fetch {
+		return 0, nil
 	}
 	work, err := os.MkdirTemp("", "swarmnet-vm-")
 	if err != nil {
