@@ -97,7 +97,7 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 			return r, err
 		}
 	}
-	err = r.clearDir(cfg.RunDir, []string{dataLink})
+	err = r.clearDir(cfg.RunDir, []string{"ended", dataLink})
 	return r, err
 }
 

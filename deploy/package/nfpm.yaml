@@ -15,15 +15,16 @@ rpm: {buildhost: swarmnet} # the builder's name would make builds differ
 contents:
   - {src: swarmnet, dst: /usr/bin/swarmnet}
   - {src: swarmnet.service, dst: /usr/lib/systemd/system/swarmnet.service}
-  - {src: swarmnet-tasks.service, dst: /usr/lib/systemd/system/swarmnet-tasks.service}
   - {dst: /etc/swarmnet, type: dir}
   - {src: daemon.yaml, dst: /etc/swarmnet/daemon.yaml, type: "config|noreplace"}
-  - {src: needrestart.conf, dst: /etc/needrestart/conf.d/swarmnet.conf, type: config, packager: deb}
   - {src: man/*, dst: /usr/share/man/man8/}
   - {src: completion/swarmnet.bash, dst: /usr/share/bash-completion/completions/swarmnet}
   - {src: completion/_swarmnet, dst: /usr/share/zsh/vendor-completions/_swarmnet, packager: deb}
   - {src: completion/_swarmnet, dst: /usr/share/zsh/site-functions/_swarmnet, packager: rpm}
   - {src: completion/swarmnet.fish, dst: /usr/share/fish/vendor_completions.d/swarmnet.fish}
+  - {dst: /usr/share/swarmnet, type: dir}
+  - {src: prometheus/*, dst: /usr/share/swarmnet/}
+  - {src: grafana/swarmnet.json, dst: /usr/share/swarmnet/grafana.json}
   - {dst: /usr/share/doc/swarmnet, type: dir}
   - {src: LICENSE, dst: /usr/share/doc/swarmnet/copyright}
 scripts: {postinstall: postinst.sh, preremove: prerm.sh, postremove: postrm.sh}

@@ -10,8 +10,7 @@ if booted; then
   /usr/bin/swarmnet daemon reset --check "$@" >/dev/null
   systemctl stop swarmnet.service
   /usr/bin/swarmnet daemon reset "$@"
-  systemctl stop swarmnet-tasks.service
-  systemctl reset-failed swarmnet.service swarmnet-tasks.service 2>/dev/null || true
+  systemctl reset-failed swarmnet.service 2>/dev/null || true
 elif live && [ -d /run/swarmnet ]; then
   /usr/bin/swarmnet daemon reset "$@"
 fi

@@ -32,7 +32,7 @@ func readFiles(stage, arch string) (files, error) {
 		return err
 	})
 	return f, errors.Join(err, f.add(filepath.Join(stage, arch), program), f.add(".", "LICENSE"),
-		f.add("deploy", "swarmnet.service", "swarmnet-tasks.service"))
+		f.add("deploy", "swarmnet.service", "prometheus/alerts.yml", "prometheus/prometheus.yml", "grafana/swarmnet.json"))
 }
 
 func (f files) add(dir string, names ...string) (err error) {

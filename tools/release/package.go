@@ -37,7 +37,7 @@ func (b build) pack(w io.Writer, format string, packager nfpm.Packager) error {
 
 	f := maps.Clone(b.files)
 	f["swarmnet.service"] = bytes.ReplaceAll(f["swarmnet.service"], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
-	if err := f.add(packageDir, "common.sh", "needrestart.conf"); err != nil {
+	if err := f.add(packageDir, "common.sh"); err != nil {
 		return err
 	}
 	for _, script := range []*string{&info.Scripts.PostInstall, &info.Scripts.PreRemove, &info.Scripts.PostRemove} {
