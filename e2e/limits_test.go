@@ -29,6 +29,9 @@ func TestE2ELimits(t *testing.T) {
 	c := hosts(t, 1)
 	parent := cgroup.Own().Daemon(filepath.Join(c.Dir(), "n1", "data"))
 	if missing, cure := parent.Missing(); len(missing) > 0 {
+		if os.Getenv("SWARMNET_REQUIRE_KERNEL") == "all" {
+			t.Fatalf("the controllers %v are missing", missing)
+		}
 		c.refused("n1", 125, []string{"cannot limit", cure}, runArgs("-m 32m --cpus 1 --pids-limit 9", "true")...)
 		c.printsSoon(cure, "doctor")
 		return
@@ -42,6 +45,11 @@ func TestE2ELimits(t *testing.T) {
 		}
 	}
 	c.sandboxPrints("", "grep -q /swarmnet.*/$(hostname) /proc/self/cgroup; "+hog, "")
+	c.box("plain")
+	shim := c.hostScript("cat /proc/$(cut -d' ' -f4 /proc/$(pidof sleep)/stat)/task/*/cgroup")
+	if strings.Contains(shim, filepath.Base(parent[0].Path)) {
+		t.Errorf("the shim is in the task's cgroup: %s", shim)
+	}
 	c.exitsWith(137, strings.Fields("run --name hog -m 32m -- "+hog)...)
 	c.printsSoon("out of memory", "inspect", "--format", "{{.Status.Err}}", "hog")
 	c.sandboxPrints("--pids-limit 1", "echo alone", "alone")
@@ -65,7 +73,7 @@ func TestE2ELimits(t *testing.T) {
 		}
 		return nil
 	})
-	c.must("n1", "rm", "-f", "hog", id)
+	c.must("n1", "rm", "-f", "hog", "plain", id)
 	noneLeft("rm")
 
 	c.box("box", "-m", "32m", "--restart", "always")

@@ -102,3 +102,26 @@ func TestDecideInvariants(t *testing.T) {
 		}
 	})
 }
+
+// A sandbox with a report-only check runs whatever its health is, and gets connections only while it is healthy.
+func TestDecideReportOnly(t *testing.T) {
+	for _, c := range []struct {
+		checked    Health
+		told, want swarmnet.HealthState
+	}{
+		{HealthUnknown, swarmnet.HealthNone, swarmnet.HealthStarting},
+		{HealthUnknown, swarmnet.Unhealthy, swarmnet.Unhealthy},
+		{HealthUnknown, swarmnet.Healthy, swarmnet.Healthy},
+		{Unhealthy, swarmnet.Healthy, swarmnet.Unhealthy},
+		{Healthy, swarmnet.Unhealthy, swarmnet.Healthy},
+	} {
+		out := Decide(Input{
+			Desired: swarmnet.DesireRunning, Workload: executor.Status{Phase: executor.Running}, Spread: true,
+			Checked: true, ReportOnly: true, Health: c.checked, ToldHealth: c.told,
+		})
+		if out.Action != Wait || out.Status.State != swarmnet.TaskRunning || out.Status.Health != c.want ||
+			(out.Row == gossip.EndpointReady) != (c.want == swarmnet.Healthy) {
+			t.Errorf("%+v: %s health=%s", c, out, out.Status.Health)
+		}
+	}
+}

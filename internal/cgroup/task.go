@@ -6,9 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -91,8 +93,8 @@ func (d Dir) limit(controller string, l swarmnet.Limits) error {
 	return write(d.Path, swap, swapLimit)
 }
 
-// Join moves the caller into the group. The caller must be locked to its thread and execute a program next, because
-// version 1 moves only that thread. This spares it a global lock of the kernel.
+// Join moves the caller into the group. The caller must be locked to its thread, because version 1 moves only that
+// thread. This spares it a global lock of the kernel.
 func (g Group) Join() error {
 	for _, d := range g {
 		file := "tasks"
@@ -104,6 +106,27 @@ func (g Group) Join() error {
 		}
 	}
 	return nil
+}
+
+// ForkExec is syscall.ForkExec into a task's group without limits. The caller must be in the daemon's cgroup. On
+// version 1, its thread joins the group for the moment of the fork.
+func (g Group) ForkExec(path string, argv []string, attr *syscall.ProcAttr) (int, error) {
+	if len(g) == 1 && g[0].V2 {
+		fd, err := unix.Open(g[0].Path, unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return 0, err
+		}
+		defer unix.Close(fd)
+		attr.Sys.UseCgroupFD, attr.Sys.CgroupFD = true, fd
+		return syscall.ForkExec(path, argv, attr)
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	defer g.child("../..").Join() //nolint:errcheck // a thread that stays only delays the group's removal
+	if err := g.Join(); err != nil {
+		return 0, err
+	}
+	return syscall.ForkExec(path, argv, attr)
 }
 
 // OOMKilled reports whether the kernel has killed a process of the group for lack of memory.

@@ -15,7 +15,7 @@ import (
 )
 
 // Go runs no code between fork and exec, and the shim itself must stay outside the workload's limits. So a command
-// begins as `swarmnet shim enter`, which confines itself and then executes the program.
+// with limits begins as `swarmnet shim enter`, which confines itself and then executes the program.
 const (
 	enterArg = "enter"
 	enterFD  = 3 // a socket: the entry comes in, an error goes out, and a successful exec closes it
@@ -32,6 +32,11 @@ type entry struct {
 // fork starts the entry in a new session, and returns when its program runs. If tty is set, standard input becomes the
 // controlling terminal.
 func (e entry) fork(stdio [3]*os.File, tty bool) (int, error) {
+	if e.inheritable() {
+		if pid, err := e.forkDirect(stdio, tty); err == nil { // otherwise enter succeeds or names the cause
+			return pid, nil
+		}
+	}
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
@@ -70,10 +75,8 @@ func enterMain() int {
 }
 
 func (e entry) enter() error {
-	// A daemon without CAP_SYS_RESOURCE may be unable to lower its score to the default.
-	err := os.WriteFile("/proc/self/oom_score_adj", []byte(strconv.Itoa(e.OOMScoreAdj)), 0)
-	if err != nil && e.OOMScoreAdj != 0 {
-		return fmt.Errorf("cannot set the OOM score %d: %w", e.OOMScoreAdj, errors.Unwrap(err))
+	if err := setOOMScore(e.OOMScoreAdj); err != nil {
+		return err
 	}
 	if err := e.cgroupError(e.Cgroup.Join()); err != nil {
 		return err
@@ -88,4 +91,13 @@ func (e entry) enter() error {
 		return fmt.Errorf("%w: its directory %s: %w", executor.ErrNotExecutable, e.Dir, err)
 	}
 	return fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, e.Path, syscall.Exec(e.Path, e.Command, e.Env))
+}
+
+func setOOMScore(score int) error {
+	// A daemon without CAP_SYS_RESOURCE may be unable to lower its score to the default.
+	err := os.WriteFile("/proc/self/oom_score_adj", []byte(strconv.Itoa(score)), 0)
+	if err != nil && score != 0 {
+		return fmt.Errorf("cannot set the OOM score %d: %w", score, errors.Unwrap(err))
+	}
+	return nil
 }
