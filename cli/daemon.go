@@ -74,6 +74,8 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringArrayVar(&f.c.ManagerAddrs, "manager-addr", nil, "HOST[:PORT] of a manager, if the known ones have new addresses; repeatable")
 	fl.StringVar(&f.c.MetricsAddr, "metrics-addr", daemon.DefaultMetricsAddr,
 		"[ADDRESS]:PORT for /metrics, /healthz and /readyz; empty turns them off")
+	fl.StringVar(&f.c.WebAddr, "web-addr", "",
+		"[ADDRESS]:PORT for the dashboard: HTTP on loopback, otherwise HTTPS with an admin certificate (default: off)")
 	fl.IntVar(&f.c.GossipPort, "gossip-port", 7946, "TCP and UDP port for gossip")
 	fl.StringVar(&f.c.Balancer, "balancer", "auto", "load balancer: auto, ipvs or nft")
 	fl.StringVar(&f.c.IPVSScheduler, "ipvs-scheduler", "", "scheduler of IPVS: rr, wrr, lc, sh or mh (default rr)")

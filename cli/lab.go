@@ -51,6 +51,7 @@ func (a *app) labCmd() *cobra.Command {
 		start,
 		one("cut", "Drop all packets on a node's underlay link", func(_ context.Context, l *lab.Lab, node string) error { return l.Cut(node) }),
 		a.labNarrowCmd(&name),
+		a.labDashboardCmd(&name),
 		heal,
 	)
 	return cmd

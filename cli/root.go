@@ -73,7 +73,7 @@ func (a *app) root() *cobra.Command {
 	root.AddCommand(a.runCmd(), a.psCmd(), a.execCmd(), a.logsCmd(), a.portCmd(), a.stopCmd(), a.startCmd(), a.restartCmd(), a.killCmd(),
 		a.attachCmd(), a.topCmd(), a.renameCmd(), a.rmCmd(), a.pruneCmd(), a.waitCmd(), a.inspectAnyCmd())
 	root.AddCommand(a.clusterCmd(), a.nodeCmd(), a.networkCmd(), a.serviceCmd(), a.eventsCmd(), a.versionCmd(), a.doctorCmd(), a.diffCmd(), a.traceCmd(),
-		a.daemonCmd(), a.whoamiCmd(), a.probeCmd(), a.labCmd())
+		a.daemonCmd(), a.dashboardCmd(), a.whoamiCmd(), a.probeCmd(), a.labCmd())
 	a.finish(root)
 	return root
 }

@@ -30,6 +30,8 @@ type Config struct {
 	DataPathAddr string
 	// MetricsAddr is the ADDRESS:PORT of /metrics, /healthz and /readyz. If it is empty, they are not served.
 	MetricsAddr string
+	// WebAddr is the ADDRESS:PORT of the dashboard. If it is empty, the dashboard is not served.
+	WebAddr string
 	// ManagerAddrs are HOST[:PORT] of managers to try in addition to the known ones.
 	ManagerAddrs []string
 	GossipPort   int    // default 7946

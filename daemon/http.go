@@ -15,6 +15,16 @@ func (d *daemon) startHTTP(ctx context.Context, g *errgroup.Group) error {
 	if err != nil {
 		return err
 	}
+	page, err := listenHTTP("--web-addr", d.cfg.WebAddr)
+	if err != nil {
+		if metrics != nil {
+			metrics.Close()
+		}
+		return err
+	}
+	if page != nil {
+		g.Go(func() error { return d.serveWeb(ctx, page) })
+	}
 	if metrics != nil {
 		g.Go(func() error { return d.serveMetrics(ctx, metrics) })
 	}

@@ -108,6 +108,7 @@ func (s diagnosisServer) followDrift(ctx context.Context, ask askFunc, id swarmn
 		now := &pb.NodeDrift{Node: string(id), Repaired: a.GetDrift().GetRepaired(), Events: a.GetDrift().GetEvents()}
 		pause := driftPause
 		if err != nil {
+			now.Repaired, now.Events = last.GetRepaired(), last.GetEvents()
 			now.Error, pause = status.Convert(err).Message(), driftRetry
 		}
 		if !proto.Equal(now, last) {

@@ -34,6 +34,12 @@ func parseTarget(s string) (host string, port uint16, err error) {
 	return strings.ToLower(strings.TrimSuffix(host, ".")), uint16(n), nil
 }
 
+// TargetHost returns the name or address in a target. It is empty for a published port.
+func TargetHost(s string) (string, error) {
+	host, _, err := parseTarget(s)
+	return host, err
+}
+
 // ParseTarget returns an error if a target is invalid.
 func ParseTarget(s string) error {
 	_, _, err := parseTarget(s)

@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet/lab"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+	"github.com/swarmnet/swarmnet/web"
+)
+
+const defaultDashboardAddr = "127.0.0.1:9748"
+
+func (a *app) dashboardCmd() *cobra.Command {
+	var noOpen, inherit bool
+	cmd := &cobra.Command{Use: "dashboard", Short: "Show the cluster in a browser", Args: exactly(),
+		Long: `Serve a read-only page with the nodes, services, tasks, networks and events of the cluster, until
+interrupted. Run it on a manager, or anywhere with --host and an admin certificate. It prints the
+page's address, and opens it on a desktop. The address contains a secret, because other users of
+this host can reach the port, too.`,
+		Example: `  swarmnet dashboard
+  swarmnet --host 192.0.2.1:4747 --cert-path admin dashboard`,
+	}
+	listen := dashboardListener(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		var l net.Listener
+		if inherit {
+			l, err = net.FileListener(os.Stdin)
+		} else {
+			l, err = listen()
+		}
+		if err != nil {
+			return err
+		}
+		defer l.Close()
+		return a.serveDashboard(cmd.Context(), l, !noOpen)
+	}
+	cmd.Flags().BoolVar(&noOpen, "no-open", false, "only print the address")
+	cmd.Flags().BoolVar(&inherit, "listen-stdin", false, "the standard input is the listening socket")
+	cmd.Flags().Lookup("listen-stdin").Hidden = true // for `lab dashboard`
+	return cmd
+}
+
+// dashboardListener adds the flag --addr, and returns the function that listens there.
+func dashboardListener(cmd *cobra.Command) func() (*net.TCPListener, error) {
+	flag := cmd.Flags().String("addr", "",
+		"loopback ADDRESS:PORT of the page (default "+defaultDashboardAddr+", or a free port if that is in use)")
+	return func() (*net.TCPListener, error) {
+		addr, err := netip.ParseAddrPort(cmp.Or(*flag, defaultDashboardAddr))
+		if err != nil || !addr.Addr().IsLoopback() {
+			return nil, usagef("--addr %q: a loopback ADDRESS:PORT is wanted: for other hosts, use `ssh -L` or "+
+				"`swarmnet daemon --web-addr`", *flag)
+		}
+		l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
+		if err != nil && *flag == "" {
+			l, err = net.ListenTCP("tcp", &net.TCPAddr{IP: addr.Addr().AsSlice()})
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot listen on %s (%w): choose another --addr", addr, errors.Unwrap(err))
+		}
+		return l, nil
+	}
+}
+
+func (a *app) serveDashboard(ctx context.Context, l net.Listener, open bool) error {
+	conn, err := a.dial(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := pb.NewControlClient(conn).GetCluster(wire.AcceptOld(ctx), &pb.GetClusterRequest{}); err != nil {
+		return err
+	}
+	secret := strings.ToLower(rand.Text())
+	url := fmt.Sprintf("http://%s/%s/", l.Addr(), secret)
+	fmt.Fprintln(a.stdout, url)
+	fmt.Fprintln(a.stderr, "Open this address in a browser. Ctrl-C ends the dashboard.")
+	if open && os.Geteuid() != 0 && os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != "" { // no browser as root
+		go exec.Command("xdg-open", url).Run() //nolint:errcheck // the user has the address
+	}
+	return web.Serve(ctx, l, web.Config{Conn: conn, Secret: secret, Logger: slog.New(slog.DiscardHandler)})
+}
+
+// labDashboardCmd passes a listener of this machine to `swarmnet dashboard` on a node, because no route leads there.
+func (a *app) labDashboardCmd(name *string) *cobra.Command {
+	cmd := &cobra.Command{Use: "dashboard [NODE]", Short: "Show the lab's cluster in a browser of this machine",
+		Long: `Serve the page of "swarmnet dashboard" on this machine's loopback, and print its address. The data
+comes from the manager NODE, by default n1.`,
+		Example: "  swarmnet lab dashboard",
+		Args:    atMost("NODE"), ValidArgsFunction: completeLabNodes(name),
+	}
+	listen := dashboardListener(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		l, err := lab.Open(*name)
+		if err != nil {
+			return err
+		}
+		listener, err := listen()
+		if err != nil {
+			return err
+		}
+		defer listener.Close()
+		socket, err := listener.File()
+		if err != nil {
+			return err
+		}
+		defer socket.Close()
+		code, err := l.RunTo(cmd.Context(), a.stdout, a.stderr, lab.Command{
+			Node: append(args, "n1")[0], Stdin: socket,
+			Argv: []string{"swarmnet", "dashboard", "--no-open", "--listen-stdin"},
+		})
+		switch {
+		case cmd.Context().Err() != nil: // an interrupt is the normal end
+			return nil
+		case code != 0:
+			return exitStatus(code)
+		}
+		return err
+	}
+	return cmd
+}

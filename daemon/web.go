@@ -1,0 +1,49 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"path/filepath"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/client"
+	"github.com/swarmnet/swarmnet/web"
+)
+
+// serveWeb serves the dashboard until ctx ends. Unless l is on loopback, it requires TLS and an admin certificate.
+func (d *daemon) serveWeb(ctx context.Context, l net.Listener) error {
+	defer l.Close()
+	socket, err := filepath.Abs(d.cfg.SocketPath)
+	if err != nil {
+		return err
+	}
+	c, err := client.Dial(ctx, client.Config{Host: "unix://" + socket})
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil
+		}
+		return err
+	}
+	defer c.Close()
+	cfg, scheme := web.Config{Conn: c.Conn, Logger: d.log}, "http"
+	if addr, ok := l.Addr().(*net.TCPAddr); !ok || !addr.IP.IsLoopback() {
+		l, scheme = tls.NewListener(l, &tls.Config{GetConfigForClient: d.webTLS}), "https"
+		cfg.HasName = func(host string) bool {
+			m := d.current()
+			return m != nil && m.id.ValidFor(host)
+		}
+	}
+	d.log.Info("serving the dashboard", "url", scheme+"://"+l.Addr().String())
+	return web.Serve(ctx, l, cfg)
+}
+
+// webTLS returns the configuration for one connection, because the node's cluster and role may change.
+func (d *daemon) webTLS(*tls.ClientHelloInfo) (*tls.Config, error) {
+	m := d.current()
+	if m == nil || m.id.Role() != swarmnet.RoleManager {
+		return nil, errors.New("only a manager serves the dashboard")
+	}
+	return m.id.AdminHTTPS(), nil
+}

@@ -1,0 +1,229 @@
+package e2e
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testwait"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// dashboard starts `swarmnet dashboard` on a node and returns the page's address.
+func (c cluster) dashboard(node string, globalFlags ...string) (url string, command *background) {
+	c.t.Helper()
+	command = c.start(node, append(globalFlags, "dashboard", "--no-open")...)
+	labtest.Eventually(c.t, "the address of the page", func() error {
+		if url = strings.TrimSpace(whole(command.text())); url == "" {
+			return errors.New("no output")
+		}
+		return nil
+	})
+	return url, command
+}
+
+func (b *browser) logFirstContent() {
+	b.t.Logf("first content after %.0f ms", b.eval(`performance.getEntriesByName("content")[0].startTime`))
+}
+
+// TestE2EDashboard uses the page in Chromium while a cluster works, and while more and more of it fails.
+func TestE2EDashboard(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: make test-long runs it")
+	}
+	c := up(t)
+	b := c.browser("n1")
+	c.createWeb()
+	c.must("n1", "network", "create", "-d", "overlay", "--internal", "--subnet", "10.20.0.0/27", "data")
+	for _, flags := range []string{
+		"--name api --replicas 4 --network app --network data --publish 8443:80",
+		"--name db --network data --constraint node.hostname==n2",
+		"--name logs --mode global --network data",
+	} {
+		c.must("n1", strings.Fields("service create "+flags+" -- swarmnet whoami")...)
+	}
+	url, command := c.dashboard("n1")
+	for range 3 {
+		b.open(url)
+		b.logFirstContent()
+	}
+	b.shows("#totals", "Nodes ready 3 / 3 .* Managers 3 / 3 quorum.* 11 / 11 .* Drift repaired")
+	b.shows("#services", "web healthy 3 / 3 8080→80/tcp app")
+	b.shows("#networks", "app 244 free .* data internal 19 free")
+	b.shows("#events", "task logs")
+	b.await(`document.title == "swarmnet"`)
+	b.picture("light")
+
+	c.must("n1", "service", "scale", "-d", "web=5")
+	t.Log("a change is shown after", b.shows("#services", `web \w+ \d / 5`))
+	b.await(`$$("#nodes .task.good").length == 13`)
+	c.must("n1", "service", "scale", "web=3")
+	b.await(`$$("#nodes .task").length == 11`)
+	c.agree(threeNodes...)
+
+	tracesByMouse(b)
+	searchesByKeyboard(b)
+	showsFailures(c, b)
+
+	c.stopDaemon("n2")
+	b.shows("#outage", "No quorum")
+	b.shows("#services", "web")
+	c.stopDaemon("n1")
+	b.shows("#outage", "Cluster unavailable")
+	c.startDaemon("n1")
+	c.startDaemon("n2")
+	b.shows("#connection", "live")
+	c.must("n1", "service", "rm", "web")
+	b.await(`!$("#nodes").innerText.includes("web.")`)
+	command.stop()
+	b.shows("#outage", "Connection lost")
+	b.stayedAt(url)
+}
+
+func tracesByMouse(b *browser) {
+	b.click(`.node:last-child .task[title^="api"]`)
+	b.shows("#details", "Node n3 .* Reached from .* 192.0.2.2:8443 .* Network app Names api")
+	b.click("button.client")
+	b.shows("#answer", "ok from .* ok probe")
+	b.picture("task")
+	for to, want := range map[string]string{
+		"db:80": "ok probe", "db:81": "failed probe", "192.0.2.254:80": "not a service",
+	} {
+		b.eval(`$("#to").focus(), $("#to").select()`)
+		b.press(to, "Enter")
+		b.shows("#answer", "to "+to+" .*"+want)
+	}
+	b.click("button.close")
+	b.await(`!$("dialog").open`)
+}
+
+func searchesByKeyboard(b *browser) {
+	b.press("/", "db")
+	b.shows("#services", "1 of 4")
+	b.shows("#nodes", "1 of 3 n2 .* db.1$")
+	b.press("Tab", "Enter")
+	b.shows("#details", "^service .* db healthy")
+	b.press("Escape")
+	b.await(`!$("dialog").open && document.activeElement.innerText == "db"`)
+	b.press("/", "Escape")
+	b.shows("#services", "^Services 4")
+}
+
+func showsFailures(c cluster, b *browser) {
+	c.damage("n2", "flush-tables", everywhere)
+	b.t.Log("drift is shown after", b.shows("#events", "n2 repaired drift"))
+	c.agree("n2")
+	b.click(".node:nth-child(2) header a")
+	b.click("#compare")
+	b.shows("#details", `[1-9]\d* kernel objects repaired.* No differences`)
+	b.press("Escape")
+
+	const markup = "<img src=x onerror=alert>"
+	c.must("n1", "service", "create", "-d", "--name", "odd", "--", "/"+markup)
+	b.shows("#problems", "service odd down .*"+markup)
+	b.await(`$$("main img").length == 0`)
+	c.must("n1", "service", "rm", "odd")
+
+	c.start("n2", "whoami", "--port", "9000")
+	c.answers(port("n2", 9000))
+	c.must("n1", "service", "update", "-d", "--publish-add", "9000:80", "web")
+	b.shows("#problems", "node n2 port degraded .*9000")
+	c.must("n1", "service", "update", "-d", "api", "--", "/opt/api/v2")
+	b.shows("#problems", "service api update paused")
+	if err := c.Kill("n3"); err != nil {
+		c.t.Fatal(err)
+	}
+	b.shows("#problems", "node n3 down")
+	b.shows("#problems", "service web degraded")
+	b.eval(`document.activeElement.blur()`)
+	b.screen(1360, 900, "dark")
+	b.await(`getComputedStyle(document.body).backgroundColor.match(/\d+/g).every(v => v < 50)`)
+	b.picture("dark")
+	b.screen(390, 1100, "light")
+	b.picture("phone")
+	long := strings.Repeat("w", 60)
+	c.must("n1", "service", "create", "-d", "--name", long, "--network", "app", "--", "sleep", "1000")
+	b.shows("#nodes", long)
+	b.fits()
+	b.click("#networks a")
+	b.shows("#details", "^network .* app .*"+long)
+	b.fits()
+	b.press("Escape")
+}
+
+// TestE2EDashboardOfALab reads the page's data from this machine. Environments and commands are not in it.
+func TestE2EDashboardOfALab(t *testing.T) {
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1}), t}
+	c.refused("n2", 1, []string{"worker"}, "dashboard")
+	c.refused("n1", 2, []string{"loopback"}, "dashboard", "--addr", "192.0.2.1:9748")
+	c.must("n1", "service", "create", "--name", "db", "-e", "A=hush!", "--label", "a=hush!",
+		"--", "sh", "-c", "sleep 999 #hush!")
+	cmd := exec.CommandContext(t.Context(), binary, "lab", "--name", c.Name, "dashboard", "--addr", "127.0.0.1:0")
+	cmd.Stderr = t.Output()
+	out, err := cmd.StdoutPipe()
+	if err := errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	var url string
+	if _, err := fmt.Fscanln(out, &url); err != nil {
+		t.Fatal(err)
+	}
+	r, err := (&http.Client{Timeout: testwait.Limit}).Get(url + "v1/stream")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	stream := bufio.NewReader(r.Body)
+	for all := ""; !strings.Contains(all, `"db.1"`) || !strings.Contains(all, `"drift"`); {
+		line, err := stream.ReadString('\n')
+		if all += line; err != nil || strings.Contains(all, "hush!") {
+			t.Fatalf("%v: %s", err, all)
+		}
+	}
+	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestE2EWebAddr shows that the daemon serves the page only if asked, and to other hosts only for admins.
+func TestE2EWebAddr(t *testing.T) {
+	t.Parallel()
+	curl := interpreter(t, "curl", "--version")
+	c, admin, stranger := hosts(t, 2), filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "a")
+	c.awaitHTTP("n1", "http://127.0.0.1:9748", "refused")
+	for node, x := range map[string]struct{ addr, cert string }{
+		"n1": {":9748", admin}, "n2": {"127.0.0.1:9748", stranger},
+	} {
+		c.stopDaemon(node)
+		c.startDaemon(node, "--web-addr", x.addr)
+		c.must(node, "cluster", "init")
+		c.must(node, "cluster", "admin-cert", "-o", x.cert)
+	}
+	c.awaitHTTP("n2", "http://127.0.0.1:9748", "<title>swarmnet")
+	with := func(dir string) string { return " --cert " + dir + "/cert.pem --key " + dir + "/key.pem" }
+	const url = "https://192.0.2.1:9748/"
+	for args, want := range map[string]string{
+		url + with(admin): "200",
+		url + "v1/diff?node=n1 -X POST" + with(admin): "200",
+		url + " -H Host:n1" + with(admin):             "200",
+		url + " -H Host:other.example" + with(admin):  "421",
+		url:                      "000",
+		url + with(stranger):     "000",
+		"http://192.0.2.1:9748/": "400",
+	} {
+		line := curl + " -sS --noproxy * -o /dev/null -w %{http_code} --cacert " + admin + "/ca.pem " + args
+		if r, err := c.Run(t.Context(), lab.Outside, strings.Fields(line)...); err != nil || r.Stdout != want {
+			t.Errorf("%s: want %s: %+v, %v", args, want, r, err)
+		}
+	}
+	remote, _ := c.dashboard(lab.Outside, "--host", "192.0.2.1:4747", "--cert-path", admin)
+	c.awaitHTTP(lab.Outside, remote, "<title>swarmnet")
+}

@@ -1,0 +1,186 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// pollEvery is the interval of reads without an event. A new leader or a lost quorum causes none.
+	pollEvery = 500 * time.Millisecond
+	// minPause is the minimum time between two reads. After a slow read the pause is longer, to spare the manager.
+	minPause, maxPause = 100 * time.Millisecond, 2 * time.Second
+	// reopenAfter is the pause before a broken stream is opened again.
+	reopenAfter = time.Second
+	// keptEvents is the number of the cluster's events on the page.
+	keptEvents = 200
+)
+
+// feed keeps the tables up to date.
+type feed struct {
+	api      api
+	wake     chan struct{}
+	revision atomic.Uint64 // of the last read
+	objects  tables        // of the last read; used only by run
+
+	mu      sync.Mutex
+	events  []*pb.Event
+	drift   map[string]*pb.NodeDrift // by node id
+	tables  tables
+	changed chan struct{} // closed when tables is replaced
+}
+
+func newFeed(a api) *feed {
+	return &feed{api: a, wake: make(chan struct{}, 1), drift: map[string]*pb.NodeDrift{}, changed: make(chan struct{})}
+}
+
+// latest returns the current tables, and a channel that is closed when there are newer ones.
+func (f *feed) latest() (tables, <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.tables, f.changed
+}
+
+// run follows the cluster until ctx ends. While that fails, the page keeps the last objects and shows the error.
+func (f *feed) run(ctx context.Context) {
+	repeat(ctx, func(ctx context.Context) {
+		f.publish(f.follow(ctx))
+		f.api.conn.ResetConnectBackoff() // after a long outage, gRPC would wait for minutes
+	})
+}
+
+// follow publishes the cluster after each change. It returns nil if it must begin again with new lists and streams.
+func (f *feed) follow(ctx context.Context) error {
+	var streams sync.WaitGroup
+	defer streams.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	tasks, err := f.api.copyTasks(ctx)
+	if err != nil {
+		return err
+	}
+	f.revision.Store(tasks.listed)
+	var outdated atomic.Bool
+	streams.Go(func() {
+		tasks.follow(ctx, f.api, f.poke)
+		outdated.Store(true)
+	})
+	streams.Go(func() { repeat(ctx, f.followEvents) })
+	streams.Go(func() { repeat(ctx, f.followDrift) })
+	for last := (*snapshot)(nil); last == nil || !outdated.Load(); {
+		start := time.Now()
+		now, err := f.api.read(ctx, last)
+		if err != nil || last != nil && (now.id != last.id || now.epoch != last.epoch) {
+			return err
+		}
+		if tasks.fill(now, now != last) {
+			f.objects = now.tables()
+		}
+		last = now
+		f.revision.Store(now.revision)
+		f.publish(nil)
+		sleep(ctx, min(max(time.Since(start), minPause), maxPause), nil)
+		sleep(ctx, pollEvery, f.wake)
+	}
+	return nil
+}
+
+// publish replaces the tables by objects, the events and the error of the last read.
+func (f *feed) publish(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t := tables{}
+	maps.Copy(t, f.objects)
+	t.put("feed", "self", object{"error": status.Convert(err).Message()})
+	for _, e := range f.events {
+		t.put("event", fmt.Sprint(e.GetRevision(), "-", e.GetRemaining()), eventOf(e))
+	}
+	for id, d := range f.drift {
+		if id := swarmnet.ShortID(id); t["node"][id] != nil {
+			t.put("drift", id, driftOf(d))
+		}
+	}
+	if len(t.since(f.tables)) > 0 {
+		close(f.changed)
+		f.tables, f.changed = t, make(chan struct{})
+	}
+}
+
+// update calls change with the lock held, and then wakes run.
+func (f *feed) update(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change()
+	f.poke()
+}
+
+func (f *feed) poke() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// followEvents collects events, beginning with recent ones, until the stream breaks.
+func (f *feed) followEvents(ctx context.Context) {
+	req := &pb.EventsRequest{Since: max(f.revision.Load(), keptEvents) - keptEvents, SinceTime: &timestamppb.Timestamp{}}
+	if status.Code(f.receiveEvents(ctx, req)) == codes.OutOfRange {
+		req.Since = 0             // all that the manager still has
+		f.receiveEvents(ctx, req) //nolint:errcheck // run reports that the manager does not answer
+	}
+}
+
+func (f *feed) receiveEvents(ctx context.Context, req *pb.EventsRequest) error {
+	stream, err := f.api.control.Events(ctx, req)
+	if err != nil {
+		return err
+	}
+	var events []*pb.Event
+	for {
+		e, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		if e.GetKind() != "endpoint" { // the events of its task say more
+			events = append(events[max(0, len(events)+1-keptEvents):], e)
+		}
+		f.update(func() { f.events = events })
+	}
+}
+
+// followDrift collects the drift of the nodes until the stream breaks.
+func (f *feed) followDrift(ctx context.Context) {
+	stream, err := f.api.diagnosis.WatchDrift(ctx, &pb.WatchDriftRequest{})
+	for err == nil {
+		var d *pb.NodeDrift
+		if d, err = stream.Recv(); err == nil {
+			f.update(func() { f.drift[d.GetNode()] = d })
+		}
+	}
+}
+
+func repeat(ctx context.Context, follow func(context.Context)) {
+	for ctx.Err() == nil {
+		follow(ctx)
+		sleep(ctx, reopenAfter, nil)
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,167 @@
+package web
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ipam"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// object is an object for the page's script. Its ids are short, and its times are Unix milliseconds. Commands,
+// environments and labels are left out, because they may contain secrets.
+type object = map[string]any
+
+func short[T ~string](id T) string { return swarmnet.ShortID(id) }
+
+// tables converts the snapshot to the objects of the page.
+func (s *snapshot) tables() tables {
+	t := tables{}
+	cluster := object{"id": short(s.id)}
+	if !s.asOf.IsZero() {
+		cluster["asOf"] = s.asOf.UnixMilli()
+	}
+	t.put("cluster", "self", cluster)
+	nodes := map[swarmnet.NodeID]swarmnet.Node{}
+	for _, n := range s.nodes {
+		nodes[n.ID] = n
+		t.put("node", short(n.ID), s.node(n))
+	}
+	for _, service := range s.services {
+		t.put("service", short(service.ID), serviceOf(service))
+	}
+	held := s.heldAddrs()
+	for _, n := range s.networks {
+		t.put("network", short(n.ID), networkOf(n, held[n.ID]))
+	}
+	endpoints := map[swarmnet.TaskID][]swarmnet.Endpoint{}
+	for _, e := range s.endpoints {
+		endpoints[e.Task] = append(endpoints[e.Task], e)
+	}
+	for _, task := range s.tasks {
+		if task.Status.State != swarmnet.TaskShutdown { // each update leaves such a task in each slot
+			t.put("task", short(task.ID), taskOf(task, nodes[task.Node], endpoints[task.ID]))
+		}
+	}
+	return t
+}
+
+func (s *snapshot) node(n swarmnet.Node) object {
+	var manager *pb.ManagerStatus
+	if i := slices.IndexFunc(s.managers, func(m *pb.ManagerStatus) bool { return m.GetNode() == string(n.ID) }); i >= 0 {
+		manager = s.managers[i]
+	}
+	degraded := []object{}
+	for _, p := range n.Degraded {
+		degraded = append(degraded, object{"published": p.Published, "protocol": p.Protocol.String()})
+	}
+	d := n.Description
+	return nodeHealth(n, manager).addTo(object{
+		"name": n.Name(), "role": n.Spec.Role.String(), "availability": n.Spec.Availability.String(),
+		"ready": n.Status.State == swarmnet.NodeReady, "since": n.Status.Since.UnixMilli(), "degraded": degraded,
+		"leader": manager.GetLeader(), "voter": manager != nil && !manager.GetLearner(),
+		"reachable": manager.GetReachable(),
+		"addr":      cmp.Or(d.GossipAddr.Addr(), d.VTEP), "vtep": d.VTEP, "mtu": d.UnderlayMTU,
+		"version": d.Version, "kernel": d.Kernel, "balancer": d.Balancer,
+	})
+}
+
+func serviceOf(s serviceWithStatus) object {
+	ports, networks := []object{}, []object{}
+	for _, p := range s.Ports {
+		ports = append(ports, object{
+			"published": p.Published, "target": p.Target, "protocol": p.Protocol.String(),
+			"host": p.Mode == swarmnet.PublishHost, "hostIP": p.HostIP,
+		})
+	}
+	for _, a := range s.Spec.Networks {
+		networks = append(networks, object{"id": short(a.Network), "vips": s.VIPOn(a.Network), "aliases": a.Aliases})
+	}
+	return serviceHealth(s).addTo(object{
+		"name": s.Spec.Name, "mode": s.Spec.Mode.String(), "running": s.Running, "desired": s.Desired,
+		"ports": ports, "networks": networks, "checked": s.Spec.Task.Health != nil, "update": s.Update.Message,
+	})
+}
+
+func taskOf(t swarmnet.Task, n swarmnet.Node, endpoints []swarmnet.Endpoint) object {
+	addrs := map[string][]netip.Addr{} // by network
+	for _, e := range endpoints {
+		for _, p := range e.Addrs {
+			addrs[short(e.Network)] = append(addrs[short(e.Network)], p.Addr())
+		}
+	}
+	name := strings.TrimSuffix(t.Name(), "."+string(t.ID))
+	if t.Slot == 0 && !t.Standalone() {
+		name = t.ServiceName + "." + n.Name()
+	}
+	return taskHealth(t, n).addTo(object{
+		"name": name, "service": short(t.In()), "node": short(t.Node), "addrs": addrs, "since": t.Status.At.Unix() * 1000,
+		"ended": t.Status.State.Terminal(), "running": t.Status.State == swarmnet.TaskRunning,
+	})
+}
+
+// heldAddrs returns the addresses of endpoints, services and nodes, by network.
+func (s *snapshot) heldAddrs() map[swarmnet.NetworkID][]netip.Addr {
+	held := map[swarmnet.NetworkID][]netip.Addr{}
+	add := func(n swarmnet.NetworkID, addrs []netip.Prefix) {
+		for _, p := range addrs {
+			held[n] = append(held[n], p.Addr())
+		}
+	}
+	for _, e := range s.endpoints {
+		add(e.Network, e.Addrs)
+	}
+	for _, service := range s.services {
+		for _, v := range service.VIPs {
+			held[v.Network] = append(held[v.Network], v.Addr)
+		}
+	}
+	if i := slices.IndexFunc(s.networks, func(n swarmnet.Network) bool { return n.Spec.Ingress }); i >= 0 {
+		for _, n := range s.nodes {
+			add(s.networks[i].ID, n.Ingress)
+		}
+	}
+	return held
+}
+
+func networkOf(n swarmnet.Network, held []netip.Addr) object {
+	h, subnets := health{level: good, state: "ready"}, []object{}
+	if !n.Allocated() {
+		h.report(warning, "pending", "It has no subnet yet.")
+	}
+	for _, sub := range n.Subnets {
+		used, free := ipam.Usage(sub, held)
+		h.checkPool(sub.Prefix, used, free)
+		subnets = append(subnets, object{"prefix": sub.Prefix, "gateway": sub.Gateway, "used": used, "free": free})
+	}
+	return h.addTo(object{
+		"name": n.Spec.Name, "driver": n.Spec.Driver, "vni": uint32(n.VNI), "subnets": subnets,
+		"ingress": n.Spec.Ingress, "internal": n.Spec.Internal, "attachable": n.Spec.Attachable,
+	})
+}
+
+func eventOf(e *pb.Event) object {
+	detail := e.GetDetail()
+	if rest, ok := strings.CutPrefix(detail, e.GetKind()+" "); ok { // KIND NAME DETAILS
+		_, detail, _ = strings.Cut(rest, " ")
+	}
+	return object{
+		"at": e.GetAt().AsTime().UnixMilli(), "revision": e.GetRevision(), "kind": e.GetKind(), "action": e.GetAction(),
+		"object": short(e.GetId()), "name": strings.TrimSuffix(e.GetName(), "."+e.GetId()), "detail": detail,
+	}
+}
+
+func driftOf(d *pb.NodeDrift) object {
+	events := []object{}
+	for _, e := range d.GetEvents() {
+		detail := e.GetDetail()
+		if e.GetKind() == "sandbox" {
+			detail = swarmnet.PartSandbox(e.GetName()) + ": " + detail
+		}
+		events = append(events, object{"at": e.GetAt().AsTime().UnixMilli(), "detail": detail})
+	}
+	return object{"repaired": d.GetRepaired(), "events": events, "error": d.GetError()}
+}

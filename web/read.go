@@ -1,0 +1,109 @@
+package web
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+const readTimeout = 20 * time.Second
+
+// snapshot is one read of the cluster. Some lists may be newer than revision, so references may be dangling.
+type snapshot struct {
+	id        string
+	epoch     uint64
+	revision  uint64
+	asOf      time.Time // if not zero, the manager has no quorum, and its state is from this time
+	managers  []*pb.ManagerStatus
+	nodes     []swarmnet.Node
+	networks  []swarmnet.Network
+	services  []serviceWithStatus
+	tasks     []swarmnet.Task
+	endpoints []swarmnet.Endpoint
+}
+
+type serviceWithStatus struct {
+	swarmnet.Service
+	swarmnet.ServiceStatus
+}
+
+// read reads the cluster without its tasks. If nothing has changed, it returns last after a single small request.
+func (a api) read(ctx context.Context, last *snapshot) (*snapshot, error) {
+	ctx, cancel := context.WithTimeout(wire.AcceptOld(ctx), readTimeout)
+	defer cancel()
+	var header metadata.MD
+	managers := &pb.ListNodesRequest{Roles: []pb.Role{pb.Role_ROLE_MANAGER}}
+	head, err := a.control.ListNodes(ctx, managers, grpc.Header(&header))
+	if err != nil {
+		return nil, err
+	}
+	s := &snapshot{revision: head.GetRevision(), managers: head.GetManagers()}
+	s.asOf, _ = wire.OldAsOf(header)
+	if last != nil && last.revision == s.revision && last.asOf.Equal(s.asOf) &&
+		slices.EqualFunc(last.managers, s.managers, func(a, b *pb.ManagerStatus) bool { return proto.Equal(a, b) }) {
+		return last, nil
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		c, err := a.control.GetCluster(ctx, &pb.GetClusterRequest{})
+		s.id, s.epoch = c.GetId(), c.GetEpoch()
+		return err
+	})
+	g.Go(func() (err error) { s.nodes, err = a.nodes(ctx); return err })
+	g.Go(func() (err error) { s.networks, err = a.networks(ctx); return err })
+	g.Go(func() (err error) { s.services, err = a.services(ctx); return err })
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (a api) nodes(ctx context.Context) ([]swarmnet.Node, error) {
+	r, err := a.control.ListNodes(ctx, &pb.ListNodesRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return decodeAll(r.GetNodes(), wire.NodeFromProto)
+}
+
+func (a api) networks(ctx context.Context) ([]swarmnet.Network, error) {
+	r, err := a.control.ListNetworks(ctx, &pb.ListNetworksRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return decodeAll(r.GetNetworks(), wire.NetworkFromProto)
+}
+
+func (a api) services(ctx context.Context) ([]serviceWithStatus, error) {
+	r, err := a.control.ListServices(ctx, &pb.ListServicesRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return decodeAll(r.GetServices(), func(m *pb.Service) (s serviceWithStatus, err error) {
+		if s.Service, err = wire.ServiceFromProto(m); err == nil {
+			s.ServiceStatus, err = wire.ServiceStatusFromProto(m.GetStatus())
+		}
+		return s, err
+	})
+}
+
+func decodeAll[M, T any](messages []M, decode func(M) (T, error)) ([]T, error) {
+	var out []T
+	for _, m := range messages {
+		v, err := decode(m)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, v)
+	}
+	return out, nil
+}

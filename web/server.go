@@ -1,0 +1,113 @@
+// Package web serves the dashboard, a read-only page about a cluster. It is a client of the managers' gRPC API, so the
+// daemon and the command line serve it in the same way. It does no work while no browser has the page open.
+package web
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// policy allows only the page's own files and API. With trusted types, the browser refuses to parse any string as HTML.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
+	"require-trusted-types-for 'script'; trusted-types 'none'"
+
+// Config configures the server of the page.
+type Config struct {
+	Conn *grpc.ClientConn // to a manager
+	// Secret, if not empty, is the first element of every path. It keeps other users of the host out.
+	Secret string
+	// HasName reports whether the server has a host name. It may be nil. Addresses and localhost are always accepted.
+	HasName func(host string) bool
+	Logger  *slog.Logger
+}
+
+// Serve serves the page on l until ctx ends.
+func Serve(ctx context.Context, l net.Listener, c Config) error {
+	s := &http.Server{
+		Handler: newHandler(c), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
+		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug), // strangers can cause TLS errors
+	}
+	defer context.AfterFunc(ctx, func() { s.Close() })()
+	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("cannot serve the dashboard: %w", err)
+	}
+	return nil
+}
+
+// api has the clients of the managers' services.
+type api struct {
+	conn      *grpc.ClientConn
+	control   pb.ControlClient
+	diagnosis pb.DiagnosisClient
+}
+
+func newAPI(c *grpc.ClientConn) api { return api{c, pb.NewControlClient(c), pb.NewDiagnosisClient(c)} }
+
+func newHandler(c Config) http.Handler {
+	managers := newAPI(c.Conn)
+	mux := http.NewServeMux()
+	mux.Handle("GET /v1/stream", &streams{api: managers})
+	mux.HandleFunc("POST /v1/trace", managers.trace) // a trace sends packets, so other sites must not start one
+	mux.HandleFunc("POST /v1/diff", managers.diff)
+	mux.HandleFunc("GET /", serveFile)
+	next := http.NewCrossOriginProtection().Handler(mux)
+	if c.Secret != "" {
+		next = belowSecret(c.Secret, next)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", policy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "same-origin")
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Cache-Control", "no-store")
+		if !c.ownHost(r.Host) {
+			http.Error(w, "the dashboard has no such host name: use its IP address", http.StatusMisdirectedRequest)
+			return
+		}
+		if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // an open connection must not outlast the certificate
+			ctx, cancel := context.WithDeadline(r.Context(), r.TLS.PeerCertificates[0].NotAfter)
+			defer cancel()
+			if r = r.WithContext(ctx); ctx.Err() != nil {
+				http.Error(w, "the admin certificate has expired", http.StatusForbidden)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// ownHost checks a Host header. Another site can point its own name at this server (DNS rebinding), but it cannot have
+// this server's address or localhost as its name. The port is ignored, because a tunnel may change it.
+func (c Config) ownHost(header string) bool {
+	host := strings.ToLower((&url.URL{Host: header}).Hostname())
+	_, err := netip.ParseAddr(host)
+	return err == nil || host == "localhost" || c.HasName != nil && c.HasName(host)
+}
+
+// belowSecret serves next below /SECRET/ and refuses all other paths.
+func belowSecret(secret string, next http.Handler) http.Handler {
+	next = http.StripPrefix("/"+secret, next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		first, _, slash := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+		if !slash || subtle.ConstantTimeCompare([]byte(first), []byte(secret)) != 1 {
+			http.Error(w, "open the whole address that `swarmnet dashboard` has printed", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,203 @@
+// The details of one task, service, node or network.
+
+import { h } from "./dom.js";
+import { all, changed, events, get, outage, tasksOf } from "./model.js";
+import {
+  badge, blocks, count, empty, eventList, hostPort, limited, link, mono, number, portText, role, spaced, table,
+  worstFirst,
+} from "./parts.js";
+
+export const views = new Map(Object.entries({ task, service, node, network }));
+
+export function details(kind, id, close) {
+  const o = get(kind, id);
+  return h("div.sheet", { key: id },
+    h("header",
+      h("div", h("p.dim", kind, " ", mono(id)), h("h2", { id: "title" }, o?.name ?? "Not found")),
+      o && badge(o),
+      h("button.close", { onclick: close, "aria-label": "Close" }, "×")),
+    outage() && h("p.banner.failed", outage().title, ": these details may be out of date."),
+    !o ? empty(`This ${kind} has been stopped or removed.`) : [
+      o.reasons.length > 0 && h(`div.banner.${o.level}`, o.reasons.map((reason) => h("p", reason))),
+      views.get(kind)(o),
+      section("Events", eventList(`events ${id}`, events().filter((e) => e.object === id))),
+    ]);
+}
+
+const section = (title, ...content) => h("section", { key: title }, h("h3", title), content);
+const date = (ms) => ms > 0 && new Date(ms).toLocaleString();
+const facts = (rows) =>
+  h("dl.facts", Object.entries(rows).map(([name, value]) => value && [h("dt", name), h("dd", [value])]));
+
+// question is the last request to a node: { about, title } while it runs, and then with answer or error.
+let question = {};
+
+async function ask(about, title, path, parameters) {
+  const q = question = { about: about.id, title };
+  changed();
+  try {
+    const response = await fetch(`${path}?${new URLSearchParams(parameters)}`, { method: "POST" });
+    if (response.ok) q.answer = await response.json();
+    else q.error = await response.text() || response.statusText;
+  } catch {
+    q.error = "The dashboard's server does not answer.";
+  }
+  changed();
+  requestAnimationFrame(() => document.getElementById("answer")?.scrollIntoView({ block: "nearest" }));
+}
+
+export function forgetQuestion() {
+  question = {};
+}
+
+function answer(about, show) {
+  const q = question;
+  return h("div", { id: "answer", "aria-live": "polite" }, q.about === about.id && [
+    h("p.dim", q.title),
+    q.error ? h("p.banner.failed", q.error) : q.answer ? show(q.answer) : empty("Asking the node…"),
+  ]);
+}
+
+const trace = (about, from, to) => ask(about, `From ${from.name} to ${to}`, "v1/trace", { from: from.id, to });
+const tcpPort = (s) => s?.ports.find((p) => p.protocol === "tcp")?.target;
+
+function task(t) {
+  const s = get("service", t.service);
+  const ways = t.ended ? [] : [
+    ...(s?.ports ?? []).map((p) => fromOutside(p, [t])),
+    ...all("network").filter((n) => t.addrs[n.id] && !n.ingress).map((n) => fromNetwork(t, s, n)),
+  ];
+  return [
+    facts({ Service: link(s), Node: link(get("node", t.node)), Since: date(t.since) }),
+    !t.ended && section("Reached from", ways.length > 0 ? ways : empty("It has no published port and no network.")),
+    t.running && section("Trace", traceForm(t), answer(t, ({ steps = [] }) => h("ol.steps", steps.map(step)))),
+  ];
+}
+
+// fromOutside describes the nodes at which a published port leads to tasks.
+function fromOutside(port, tasks) {
+  const nodes = all("node").filter((n) => n.ready && (!port.host || tasks.some((t) => t.node === n.id)));
+  const open = nodes.filter((n) => !blocks(n, port));
+  return h("div.way",
+    h("h4", "Outside, through ", mono(portText(port))),
+    limited(`port ${portText(port)}`, open, 6,
+      (shown) => spaced(shown.map((n) => mono(hostPort(port.hostIP || n.addr, port.published))))),
+    open.length < nodes.length &&
+      spaced(h("span.badge.warning", "not on"), nodes.filter((n) => blocks(n, port)).map(link)));
+}
+
+function namesOn(s, networkID) {
+  const on = s?.networks.find((n) => n.id === networkID);
+  return on && {
+    Names: spaced([s.name, ...(on.aliases ?? [])].map(mono)),
+    "Virtual address": on.vips && spaced(on.vips.map(mono)),
+  };
+}
+
+// fromNetwork describes how the other members of a network reach a task. It offers a trace from one task of each
+// service, on another node if possible, because that path has more steps that can fail.
+function fromNetwork(t, s, n) {
+  const others = all("task").filter((o) => o.running && o.id !== t.id && o.addrs[n.id]);
+  const clients = [...Map.groupBy(others, (o) => o.service || o.id).values()]
+    .map((group) => group.find((o) => o.node !== t.node) ?? group[0]);
+  const to = hostPort(t.addrs[n.id][0], tcpPort(s));
+  const button = (from) => h("button.client", { key: from.id, onclick: () => trace(t, from, to) }, from.name);
+  return h("div.way",
+    h("h4", "Network ", link(n)),
+    facts({
+      ...namesOn(s, n.id),
+      Address: spaced(t.addrs[n.id].map(mono)),
+      "Trace from": t.running && clients.length > 0 &&
+        limited(`clients ${n.id}`, clients, 8, (shown) => spaced(shown.map(button))),
+    }));
+}
+
+function traceForm(t) {
+  const onsubmit = (event) => {
+    event.preventDefault();
+    trace(t, t, event.target.elements.to.value.trim());
+  };
+  const neighbours = all("service").filter((s) => s.networks.some((n) => t.addrs[n.id]));
+  return h("form", { onsubmit },
+    h("label.dim", { for: "to" }, "From here to"),
+    h("input", { id: "to", required: true, list: "targets", placeholder: "service:port", autocapitalize: "off" }),
+    h("datalist", { id: "targets" }, neighbours.map((s) => h("option", { value: hostPort(s.name, tcpPort(s)) }))),
+    h("button.primary", "Trace"));
+}
+
+function step(s) {
+  return h("li",
+    badge({ level: { ok: "good", note: "warning" }[s.verdict] ?? "failed", state: s.verdict }),
+    h("b", s.step),
+    h("div", s.found, s.why && h("p.dim", s.why)));
+}
+
+function taskTable(title, owner, tasks, columns) {
+  return tasks.length > 0 && section(title, limited(`${title} ${owner.id}`, worstFirst(tasks), 25,
+    (shown) => table(shown, { Task: link, State: badge, ...columns })));
+}
+
+const nodeOf = (t) => link(get("node", t.node));
+
+function tasks(owner, columns) {
+  const ended = tasksOf(owner).filter((t) => t.ended).sort((a, b) => b.since - a.since);
+  return [
+    taskTable("Tasks", owner, tasksOf(owner).filter((t) => !t.ended), columns),
+    taskTable("Ended tasks", owner, ended, { Reason: (t) => t.reasons[0] }),
+  ];
+}
+
+function service(s) {
+  const ways = [
+    ...s.ports.map((p) => fromOutside(p, tasksOf(s).filter((t) => t.running))),
+    ...s.networks.map(({ id }) => h("div.way", h("h4", "Network ", link(get("network", id))), facts(namesOn(s, id)))),
+  ];
+  return [
+    facts({
+      Mode: s.mode,
+      Tasks: `${s.running} of ${s.desired} running`,
+      "Health check": s.checked ? "yes" : "none: a running process counts as healthy",
+      "Last update": s.update,
+    }),
+    ways.length > 0 && section("Reached from", ways),
+    tasks(s, { Node: nodeOf }),
+  ];
+}
+
+function node(n) {
+  const drift = get("drift", n.id);
+  const onclick = () => ask(n, "", "v1/diff", { node: n.id });
+  return [
+    facts({
+      Role: role(n), Availability: n.availability, Since: date(n.since), Address: mono(n.addr),
+      "Data path": n.vtep && mono(`${n.vtep}, MTU ${n.mtu}`), Balancer: n.balancer,
+      Version: n.version, Kernel: n.kernel,
+    }),
+    n.ready && section("Drift",
+      h("p", drift && (drift.error || `${count(drift.repaired, "kernel object")} repaired since the daemon started.`)),
+      h("p", h("button", { id: "compare", onclick }, "Compare with the desired state")),
+      answer(n, ({ lines }) =>
+        lines.length > 0 ? h("pre.mono", lines.join("\n")) : h("p.banner.good", "No differences."))),
+    tasks(n, { Service: (t) => link(get("service", t.service)) }),
+  ];
+}
+
+function network(n) {
+  const services = all("service").filter((s) => s.networks.some(({ id }) => id === n.id));
+  return [
+    facts({
+      Driver: n.driver,
+      VNI: mono(n.vni),
+      Options: ["ingress", "internal", "attachable"].filter((option) => n[option]).join(", "),
+      Services: services.length > 0 && spaced(services.map(link)),
+    }),
+    section("Subnets", table(n.subnets, {
+      Subnet: (s) => mono(s.prefix),
+      Gateway: (s) => mono(s.gateway),
+      Addresses: (s) => `${number(s.used)} used, ${number(s.free)} free`,
+    })),
+    taskTable("Tasks", n, all("task").filter((t) => t.addrs[n.id]), {
+      Node: nodeOf, Address: (t) => spaced(t.addrs[n.id].map(mono)),
+    }),
+  ];
+}

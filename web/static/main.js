@@ -1,0 +1,68 @@
+// Draws the page whenever the cluster, the search or the address changes. The address #KIND/ID opens details.
+
+import { details, forgetQuestion, views } from "./details.js";
+import { render } from "./dom.js";
+import { changed, connect, connection, get, outage } from "./model.js";
+import { overview, problems } from "./overview.js";
+import { badge, count } from "./parts.js";
+
+const element = (id) => document.getElementById(id);
+const search = element("search");
+const dialog = element("details");
+
+function draw() {
+  const cluster = get("cluster", "self");
+  const out = outage();
+  const focused = document.activeElement;
+  const trouble = out?.title ?? (problems().length > 0 && count(problems().length, "problem"));
+  document.title = trouble ? `${trouble} · swarmnet` : "swarmnet";
+  document.body.classList.toggle("outdated", Boolean(out));
+  render(element("cluster"), cluster && `cluster ${cluster.id}`);
+  render(element("connection"), badge(
+    out ? { level: "failed", state: "out of date" }
+      : connection === "open" ? { level: "good", state: "live" } : { level: "idle", state: "connecting" }));
+  render(element("overview"), overview(search.value));
+
+  const [kind, id] = location.hash.slice(1).split("/");
+  const open = Boolean(cluster) && views.has(kind);
+  if (open) render(dialog, details(kind, id, closeDetails));
+  if (document.activeElement !== focused) { // an element loses the focus if it is moved or removed
+    (focused.isConnected ? focused : dialog.querySelector("button"))?.focus({ preventScroll: true });
+  }
+  if (open && !dialog.open) dialog.showModal();
+  if (!open && dialog.open) dialog.close();
+  if (cluster && performance.getEntriesByName("content").length === 0) performance.mark("content");
+}
+
+function closeDetails() {
+  history.pushState(null, "", location.pathname);
+  changed();
+}
+
+let frame;
+addEventListener("changed", () => {
+  frame ??= requestAnimationFrame(() => {
+    frame = null;
+    draw();
+  });
+});
+addEventListener("hashchange", () => {
+  forgetQuestion();
+  dialog.scrollTop = 0;
+  changed();
+});
+addEventListener("keydown", (event) => {
+  if (event.key === "/" && !dialog.open && event.target !== search) {
+    event.preventDefault();
+    search.focus();
+    search.select();
+  }
+});
+search.addEventListener("input", changed);
+dialog.addEventListener("cancel", closeDetails);
+dialog.addEventListener("mousedown", (event) => {
+  if (event.clientX < dialog.getBoundingClientRect().left) closeDetails();
+});
+document.addEventListener("visibilitychange", connect);
+connect();
+changed();

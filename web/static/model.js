@@ -1,0 +1,98 @@
+// The page's copy of the cluster. objects.go describes the objects, and stream.go the messages.
+
+const silenceLimit = 10000; // ms; the server sends at least every 3 s
+const retryAfter = 1000; // ms
+
+let tables = Object.create(null);
+let cache = new Map(); // lists and indexes, until the next change
+export let connection = "connecting"; // or "open" or "lost"
+
+// changed has the page drawn again.
+export const changed = () => dispatchEvent(new Event("changed"));
+
+function cached(key, compute) {
+  if (!cache.has(key)) cache.set(key, compute());
+  return cache.get(key);
+}
+
+const { compare } = new Intl.Collator("en", { numeric: true });
+
+export const get = (kind, id) => tables[kind]?.get(id);
+
+// all returns the objects of a kind, ordered by name.
+export const all = (kind) =>
+  cached(kind, () => [...(tables[kind]?.values() ?? [])].sort((a, b) => compare(a.name, b.name)));
+
+// tasksOf returns the tasks of a node or a service, including ended ones.
+export const tasksOf = ({ kind, id }) =>
+  cached(`tasks by ${kind}`, () => Map.groupBy(all("task"), (t) => t[kind])).get(id) ?? [];
+
+// events returns the events of the cluster and the drift of the nodes, newest first.
+export const events = () => cached("events and drift", () => {
+  const drift = all("drift").flatMap((d) => d.events.map((e, i) => (
+    { ...e, id: `${d.id}-${i}`, kind: "node", object: d.id, name: get("node", d.id).name, action: "drift" }
+  )));
+  return [...all("event"), ...drift].sort((a, b) => b.at - a.at || b.revision - a.revision);
+});
+
+function apply(message) {
+  for (const [kind, objects] of Object.entries(message)) {
+    tables[kind] ??= new Map();
+    for (const [id, object] of Object.entries(objects)) {
+      if (object === null) tables[kind].delete(id);
+      else tables[kind].set(id, { kind, id, ...object });
+    }
+  }
+  cache = new Map();
+}
+
+let source, timer;
+
+// connect opens the stream again. A hidden page has none, because browsers allow only six connections to a server.
+export function connect() {
+  disconnect();
+  if (document.hidden) return setConnection("connecting");
+  source = new EventSource("v1/stream");
+  source.onerror = lost;
+  timer = setTimeout(lost, silenceLimit);
+  let fresh = true;
+  source.onmessage = ({ data }) => {
+    clearTimeout(timer);
+    timer = setTimeout(lost, silenceLimit);
+    if (data === "{}") return;
+    if (fresh) tables = Object.create(null);
+    fresh = false;
+    apply(JSON.parse(data));
+    setConnection("open");
+  };
+}
+
+function disconnect() {
+  source?.close();
+  clearTimeout(timer);
+}
+
+function lost() {
+  disconnect();
+  timer = setTimeout(connect, retryAfter);
+  setConnection("lost");
+}
+
+function setConnection(state) {
+  connection = state;
+  changed();
+}
+
+// outage returns the reason why the page may be out of date, or nothing.
+export function outage() {
+  const error = get("feed", "self")?.error;
+  const asOf = get("cluster", "self")?.asOf;
+  if (connection === "lost") {
+    return { title: "Connection lost", text: "The dashboard's server does not answer. Trying again." };
+  }
+  if (error) return { title: "Cluster unavailable", text: error };
+  if (asOf) {
+    const text = `This is the state of ${new Date(asOf).toLocaleString()}. Tasks go on, but none is replaced.`;
+    return { title: "No quorum", text };
+  }
+}

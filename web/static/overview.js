@@ -1,0 +1,152 @@
+// The overview: problems, totals, services, nodes, networks and events.
+
+import { h } from "./dom.js";
+import { all, events, get, outage, tasksOf } from "./model.js";
+import {
+  badge, blocks, count, empty, eventList, href, limited, link, meter, mono, number, portText, role, severity, spaced,
+  sum, table, worstFirst,
+} from "./parts.js";
+
+const namedTasksUpTo = 100; // more tasks are drawn as squares
+const tasksPerNode = 120;
+
+export const problems = () => worstFirst(["node", "service", "network"].flatMap(all).filter(severity));
+
+export function overview(query) {
+  const out = outage();
+  const banner = out &&
+    h("section.banner.failed", { id: "outage", role: "alert" }, h("h2", out.title), h("p", out.text));
+  if (!get("cluster", "self")) return banner || empty("Reading the cluster…");
+  const search = searchFor(query);
+  return [
+    banner,
+    problemList(),
+    totals(),
+    h("div.columns",
+      h("div.stack", services(search), nodes(search), networks(search)),
+      eventCard(search)),
+  ];
+}
+
+// searchFor returns the tests for a query. An object matches if it has each word of the query.
+function searchFor(query) {
+  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+  const has = (...texts) => words.every((word) => texts.flat(2).join(" ").toLowerCase().includes(word));
+  // Random ids contain many short words, so only the beginning of an id counts.
+  const hasID = (o) => words[0].length >= 6 && o.id.startsWith(words[0].slice(0, o.id.length));
+  const matches = (o, ...texts) => has(o.name, o.state, ...texts) || hasID(o);
+  return {
+    has,
+    matches,
+    task: (t) => !t.ended && matches(t, get("node", t.node)?.name, Object.values(t.addrs)),
+  };
+}
+
+function card(title, note, ...content) {
+  return h("section.card", { id: title.toLowerCase(), "aria-label": title },
+    h("header", h("h2", title), h("span.dim", note)), content);
+}
+
+// listCard shows the objects of a kind that the search has found, those with problems first.
+function listCard(title, kind, found, limit, show) {
+  const total = all(kind).length;
+  const none = total > 0 ? `No ${kind} matches the search.` : `No ${kind}s yet. Start with: swarmnet ${kind} create`;
+  return card(title, found.length < total ? `${found.length} of ${total}` : total,
+    found.length > 0 ? limited(kind, worstFirst(found), limit, show) : empty(none));
+}
+
+// eventCard shows only the last event of each task, because a start has six. The details of the task have all.
+function eventCard(search) {
+  const seen = new Set();
+  const last = events().filter((e) => e.kind !== "task" || !seen.has(e.object) && seen.add(e.object));
+  return card("Events", "", eventList("events", last.filter((e) => search.has(e.kind, e.name, e.action, e.detail))));
+}
+
+function problemList() {
+  const list = problems();
+  const item = (o) => h("li", { key: o.id },
+    h("span", h("span.dim", o.kind, " "), link(o)), badge(o), h("span.reason", o.reasons.join(" · ")));
+  return list.length > 0 && h(`section.banner.${list[0].level}`, { id: "problems" },
+    h("h2", { "aria-live": "polite" }, count(list.length, "problem")),
+    limited("problems", list, 6, (shown) => h("ul", shown.map(item))));
+}
+
+function totals() {
+  const tile = (title, value, of, level, note) => h(`div.card.tile.${outage() ? "idle" : level}`,
+    h("dt", title),
+    h("dd.value", number(value), of !== null && h("span.dim", ` / ${number(of)}`)),
+    h("dd.note", note));
+  const lack = (title, value, of, word, fine) => value < of
+    ? tile(title, value, of, "warning", `${number(of - value)} ${word}`)
+    : tile(title, value, of, "good", fine);
+  const voters = all("node").filter((n) => n.voter);
+  const leader = voters.find((n) => n.leader);
+  const reachable = voters.filter((n) => n.reachable).length;
+  const drifting = all("drift").filter((d) => d.repaired > 0);
+  const unknown = all("node").filter((n) => n.ready && get("drift", n.id)?.error !== "").length;
+  return h("dl.totals", { id: "totals" },
+    lack("Nodes ready", all("node").filter((n) => n.ready).length, all("node").length, "not ready", "all connected"),
+    tile("Managers", reachable, voters.length, !leader ? "failed" : reachable < voters.length ? "warning" : "good",
+      leader ? `quorum, ${leader.name} leads` : "no leader"),
+    lack("Tasks running", sum(all("service"), (s) => Math.min(s.running, s.desired)),
+      sum(all("service"), (s) => s.desired), "missing", "none missing"),
+    drifting.length > 0
+      ? tile("Drift repaired", sum(drifting, (d) => d.repaired), null, "busy", `on ${count(drifting.length, "node")}`)
+      : tile("Drift repaired", 0, null, unknown ? "idle" : "good",
+        unknown ? `no data from ${count(unknown, "node")}` : "none found"));
+}
+
+function services(search) {
+  const networksOf = (s) => s.networks.map((n) => get("network", n.id));
+  const found = all("service").filter((s) =>
+    search.matches(s, s.ports.map(portText), s.networks.map((n) => n.vips), networksOf(s).map((n) => n?.name)) ||
+    tasksOf(s).some(search.task));
+  const port = (p) => all("node").some((n) => blocks(n, p))
+    ? h("span.badge.mono.warning", { title: "Not published on every node" }, portText(p))
+    : mono(portText(p));
+  return listCard("Services", "service", found, 10, (shown) => table(shown, {
+    Name: (s) => spaced(link(s), s.mode !== "replicated" && h("span.tag", s.mode)),
+    Health: badge,
+    Tasks: (s) => h("span.gauge", meter(s.level, s.running, s.desired, "Running"), `${s.running} / ${s.desired}`),
+    "Published ports": (s) => s.ports.length > 0 && spaced(s.ports.map(port)),
+    Networks: (s) => s.networks.length > 0 && spaced(networksOf(s).map(link)),
+  }));
+}
+
+function nodes(search) {
+  const tasks = new Map();
+  for (const n of all("node")) {
+    const whole = search.matches(n, n.addr, n.role, role(n));
+    const found = tasksOf(n).filter((t) => (whole ? !t.ended : search.task(t)));
+    if (whole || found.length > 0) tasks.set(n, found);
+  }
+  const dense = sum([...tasks.values()], (list) => list.length) > namedTasksUpTo;
+  // The keyboard skips the squares. The details of a node list the same tasks.
+  const task = (t) => h(`a.task.${t.level}`,
+    { key: t.id, href: href(t), title: `${t.name}: ${t.state}`, tabindex: dense && -1 }, !dense && t.name);
+  const node = (n) => {
+    const list = tasks.get(n);
+    const repaired = get("drift", n.id)?.repaired;
+    return h(`li.node.${n.level}`, { key: n.id },
+      h("header", link(n), badge(n)),
+      h("p.dim", role(n), " · ", n.addr, repaired > 0 && ` · drift ${number(repaired)}`),
+      h("div.tasks",
+        worstFirst(list).slice(0, tasksPerNode).map(task),
+        list.length > tasksPerNode && h("a", { href: href(n) }, `+${number(list.length - tasksPerNode)}`),
+        list.length === 0 && h("span.dim", "no tasks")));
+  };
+  return listCard("Nodes", "node", [...tasks.keys()], 120,
+    (shown) => h(dense ? "ul.nodes.dense" : "ul.nodes", shown.map(node)));
+}
+
+function networks(search) {
+  const found = all("network").filter((n) => search.matches(n, n.vni, n.subnets.map((s) => s.prefix)));
+  const fullest = (n) => n.subnets.toSorted((a, b) => a.free - b.free).slice(0, 1);
+  return listCard("Networks", "network", found, 10, (shown) => table(shown, {
+    Name: (n) => spaced(link(n), n.internal && h("span.tag", "internal"), severity(n) > 0 && badge(n)),
+    Addresses: (n) => fullest(n).map((s) => h("span.gauge",
+      meter(severity(n) ? n.level : "busy", s.used, s.used + s.free, "Used"), `${number(s.free)} free`)),
+    Subnets: (n) => spaced(n.subnets.map((s) => mono(s.prefix))),
+    VNI: (n) => mono(n.vni || ""),
+  }));
+}

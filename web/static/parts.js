@@ -1,0 +1,82 @@
+// Small pieces that the overview and the details share.
+
+import { h } from "./dom.js";
+import { changed, get } from "./model.js";
+
+const numbers = new Intl.NumberFormat("en");
+export const number = (n) => (n < 1e9 ? numbers.format(n) : n.toExponential(1));
+export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+export const sum = (list, of) => list.reduce((total, x) => total + of(x), 0);
+export const hostPort = (host, port) => (!port ? host : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
+
+export const href = (o) => `#${o.kind}/${o.id}`;
+export const link = (o) => o && h("a", { key: o.id, href: href(o) }, o.name);
+export const badge = (o) => h(`span.badge.${o.level}`, o.state);
+export const mono = (text) => h("span.mono", text);
+export const spaced = (...items) => h("span.spaced", items);
+export const empty = (text) => h("p.empty", text);
+export const role = (node) => (node.leader ? "leader" : node.role);
+
+export const severity = (o) => ({ failed: 2, warning: 1 })[o.level] ?? 0;
+export const worstFirst = (list) => list.toSorted((a, b) => severity(b) - severity(a));
+
+export const meter = (level, value, max, label) =>
+  h(`progress.${level}`, { max: Math.max(max, 1), value, "aria-label": label });
+
+export const blocks = (node, port) =>
+  node.ready && node.degraded.some((d) => d.published === port.published && d.protocol === port.protocol);
+
+export const portText = (p) => `${p.published}→${p.target}/${p.protocol}${p.host ? " host" : ""}`;
+
+// table shows a row for each object. columns maps each heading to the function for its cell.
+export function table(objects, columns) {
+  const cells = (o) => Object.values(columns).map((cell) => h("td", [cell(o)]));
+  return h("table",
+    h("thead", h("tr", Object.keys(columns).map((heading) => h("th", { scope: "col" }, heading)))),
+    h("tbody", objects.map((o) => h("tr", { key: o.id }, cells(o)))));
+}
+
+const limits = new Map(); // of the lists that the user has extended
+
+// limited shows the beginning of a list, and a button for more.
+export function limited(name, list, initial, show) {
+  const limit = limits.get(name) ?? initial;
+  const onclick = () => {
+    limits.set(name, limit * 5);
+    changed();
+  };
+  return [
+    show(list.slice(0, limit)),
+    list.length > limit && h("button.more", { onclick }, `Show more (${number(list.length - limit)})`),
+  ];
+}
+
+const verbs = { create: "created", update: "changed", remove: "removed", drift: "repaired drift" };
+
+// describe returns the words for an event. The state of a task or a node says more than "changed".
+function describe(e, object) {
+  const verb = verbs[e.action] ?? e.action;
+  if (e.action === "drift") return { level: "warning", verb, detail: e.detail };
+  if (e.action === "remove") return { level: "idle", verb };
+  const [, rest, state] = e.detail.match(/^(.*)\bstate=(\w+)$/) ?? [];
+  const level = ["failed", "rejected", "orphaned", "down"].includes(state) ? "failed" : "idle";
+  if (e.kind !== "task") return state && state !== "ready" ? { level, verb: state } : { level, verb, detail: e.detail };
+  const stopping = state === "running" && /desired=(draining|shutdown|remove)/.test(rest);
+  return { level, verb: stopping ? "stopping" : state ?? verb, detail: level === "failed" && object?.reasons[0] };
+}
+
+function event(e) {
+  const at = new Date(e.at);
+  const today = at.toDateString() === new Date().toDateString();
+  const object = get(e.kind, e.object);
+  const { level, verb, detail } = describe(e, object);
+  return h(`li.${level}`, { key: e.id },
+    h("time.mono.dim", { title: at.toString() },
+      today ? at.toTimeString().slice(0, 8) : at.toDateString().slice(4, 10)),
+    h("div",
+      h("span.dim", e.kind, " "), link(object) ?? e.name, " ", h("span.verb", verb),
+      detail && h("div.detail", detail)));
+}
+
+export const eventList = (name, list) =>
+  list.length > 0 ? limited(name, list, 14, (shown) => h("ol.events", shown.map(event))) : empty("No recent events.");

@@ -1,0 +1,100 @@
+package web
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+)
+
+func TestWhoMayRequestWhat(t *testing.T) {
+	handler := newHandler(Config{Secret: "s", HasName: func(host string) bool { return host == "n1" }})
+	otherSite := func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }
+	expired := func(r *http.Request) {
+		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Unix(1, 0)}}}
+	}
+	for _, c := range []struct {
+		method, url string
+		change      func(*http.Request)
+		want        int
+	}{
+		{"GET", "127.0.0.1:9748/s/", nil, 200},
+		{"GET", "[::1]:80/s/main.js", nil, 200},
+		{"GET", "LOCALHOST:1234/s/", nil, 200},
+		{"GET", "n1/s/", nil, 200},
+		{"GET", "n1/s/", expired, 403},
+		{"GET", "localhost.example/s/", nil, 421},
+		{"GET", "127.0.0.1.example/s/v1/stream", nil, 421},
+		{"GET", "localhost/", nil, 403},
+		{"GET", "localhost/ss/", nil, 403},
+		{"GET", "localhost/v1/stream", nil, 403},
+		{"GET", "localhost/s/v1/trace", nil, 404},
+		{"POST", "localhost/s/v1/trace", otherSite, 403},
+		{"POST", "localhost/s/v1/trace?to=web:0", nil, 400},
+		{"DELETE", "localhost/s/", nil, 405},
+	} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, "http://"+c.url, nil)
+		if c.change != nil {
+			c.change(r)
+		}
+		handler.ServeHTTP(w, r)
+		csp := w.Header().Get("Content-Security-Policy")
+		if w.Code != c.want || !strings.Contains(csp, "default-src 'none'") || strings.Contains(csp, "unsafe") {
+			t.Errorf("%s %s: status %d, want %d; policy %q", c.method, c.url, w.Code, c.want, csp)
+		}
+	}
+}
+
+func TestOnlyChangesAreSent(t *testing.T) {
+	old, now := tables{}, tables{}
+	old.put("task", "same", 1)
+	now.put("task", "same", 1)
+	old.put("task", "changed", 1)
+	now.put("task", "changed", 2)
+	old.put("node", "gone", 1)
+	if got, err := json.Marshal(now.since(old)); string(got) != `{"node":{"gone":null},"task":{"changed":2}}` {
+		t.Errorf("%s, %v", got, err)
+	}
+}
+
+func TestFeedEndsWithItsLastReader(t *testing.T) {
+	defer goleak.VerifyNone(t)
+	conn, err := grpc.NewClient("unix://"+filepath.Join(t.TempDir(), "none"),
+		grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	s := &streams{api: newAPI(conn)}
+	f := s.join()
+	defer s.leave()
+	if s.join() != f {
+		t.Error("two readers have two feeds")
+	}
+	s.leave()
+	if now, changed := f.latest(); now == nil {
+		<-changed
+	}
+	if now, _ := f.latest(); !strings.Contains(string(now["feed"]["self"]), "/none") {
+		t.Errorf("the page does not get the error: %s", now)
+	}
+}
+
+func TestFullNetworksAreProblems(t *testing.T) {
+	for free, want := range map[float64]level{10: good, 9: warning, 0: failed} {
+		h := health{level: good}
+		if h.checkPool(netip.MustParsePrefix("10.0.0.0/24"), 100-free, free); h.level != want {
+			t.Errorf("%v of 100 are free: %v, want %v", free, h.level, want)
+		}
+	}
+}
