@@ -62,6 +62,12 @@ func gossipBugs() []Bug {
 		Test: Test{dir, "TestQuota"},
 		Why:  "One node fills the memory of all.",
 	}, {
+		Name: "gossip-one-witness", File: dir + "/member/delegate.go",
+		Old:  "= 3, 2, 4",
+		New:  "= 2, 2, 4",
+		Test: Test{"gossip/member", "TestShortSilenceIsNoDeath"},
+		Why:  "One member declares a node dead after a second.",
+	}, {
 		Name: "gossip-death-takes-all", File: dir + "/usable.go",
 		Old:  "	return doubtful\n",
 		New:  "	return nil\n",
