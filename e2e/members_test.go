@@ -306,7 +306,7 @@ func (m *members) loseAll() {
 	file := filepath.Join(m.t.TempDir(), "backup")
 	m.control("", "cluster", "backup", file)
 	rm := []string{"node", "rm", "--force"}
-	for _, n := range lost {
+	for _, n := range lost[1:] { // the leader removes the old node of the first one, whose host has joined again
 		rm = append(rm, m.control("", "node", "inspect", n, "--format", "{{.ID}}"))
 	}
 	for _, n := range lost {
@@ -318,7 +318,9 @@ func (m *members) loseAll() {
 	m.start(first, true)
 	m.say("%s restores the backup", first)
 	m.must(first, "cluster", "restore", file)
-	m.control("", rm...)
+	if len(lost) > 1 {
+		m.control("", rm...)
+	}
 	for _, n := range m.awake(false, true) {
 		if slices.Contains(lost, n) {
 			m.start(n, true)

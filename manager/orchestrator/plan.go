@@ -16,6 +16,7 @@ func Run(d *state.Draft, leaderSince time.Time) time.Time {
 	}
 	p := &planner{d: d, now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec}
 	p.nodes()
+	p.removeRejoined()
 	var ids []swarmnet.ServiceID
 	for v := range d.View().Services() {
 		ids = append(ids, v.ID)

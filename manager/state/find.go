@@ -12,7 +12,9 @@ import (
 
 // FindNode returns the node that ref refers to.
 func (s *State) FindNode(ref string) (swarmnet.Node, *Rejection) {
-	return find(&s.nodes, "node", ref, s.NodesByName(ref), swarmnet.Node.Name)
+	return find(&s.nodes, "node", ref, s.NodesByName(ref), func(n swarmnet.Node) string {
+		return n.Name() + ", " + n.Status.State.String()
+	})
 }
 
 // FindNetwork returns the network that ref refers to.

@@ -238,7 +238,7 @@ func TestFind(t *testing.T) {
 	for i := range 40 {
 		s = apply(t, s, CreateNode{swarmnet.Node{ID: id[swarmnet.NodeID](fmt.Sprint("more", i)), Description: swarmnet.NodeDescription{Hostname: "twin"}}})
 	}
-	if _, r := s.FindNode("twin"); r == nil || r.Code != InvalidArgument || !strings.Contains(r.Message, "(twin)") || !strings.Contains(r.Message, "and 35 more") {
+	if _, r := s.FindNode("twin"); r == nil || r.Code != InvalidArgument || !strings.Contains(r.Message, "(twin, unknown)") || !strings.Contains(r.Message, "and 35 more") {
 		t.Errorf("an ambiguous name: %v", r)
 	}
 	if _, r := s.FindService("nope"); r == nil || r.Code != NotFound {

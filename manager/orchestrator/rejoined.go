@@ -1,0 +1,40 @@
+package orchestrator
+
+import (
+	"net/netip"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// removeRejoined removes the old node of a host that has joined again: an absent worker with the hostname and data path
+// address of a newer, connected node. A hostname alone proves nothing, because hosts from one image often share it.
+// Managers stay until a user demotes them, because that changes the quorum.
+func (p *planner) removeRejoined() {
+	type host struct {
+		name string
+		addr netip.Addr
+	}
+	hostOf := func(n swarmnet.Node) host { return host{n.Description.Hostname, n.Description.VTEP} }
+	var absent []swarmnet.Node
+	for n := range p.d.View().Nodes() {
+		worker := n.Spec.Role == swarmnet.RoleWorker && n.Role == swarmnet.RoleWorker && n.RaftID == 0
+		if worker && n.Status.State != swarmnet.NodeReady && n.Description.VTEP.IsValid() {
+			absent = append(absent, n)
+		}
+	}
+	if len(absent) == 0 {
+		return
+	}
+	joined := map[host]uint64{}
+	for n := range p.d.View().Nodes() {
+		if n.Status.State == swarmnet.NodeReady {
+			joined[hostOf(n)] = max(joined[hostOf(n)], n.Meta.Created)
+		}
+	}
+	for _, n := range absent {
+		if joined[hostOf(n)] > n.Meta.Created {
+			p.d.Do(state.RemoveNode{ID: n.ID})
+		}
+	}
+}
