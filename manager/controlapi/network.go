@@ -102,8 +102,9 @@ func (s *Server) RemoveNetwork(ctx context.Context, req *pb.ObjectRef) (*pb.Remo
 	if err != nil {
 		return nil, err
 	}
+	ending := s.awaitEndingUsers(ctx, n)
 	if _, _, err = s.write(ctx, state.RemoveNetwork{ID: n.ID}); err != nil {
-		return nil, err
+		return nil, stillEnding(err, n, ending)
 	}
 	return &pb.RemoveNetworkResponse{}, nil
 }

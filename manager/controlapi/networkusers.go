@@ -1,0 +1,76 @@
+package controlapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// endingWait bounds the wait of RemoveNetwork for tasks to stop. It covers draining and the default grace period.
+const endingWait = 30 * time.Second
+
+// awaitEndingUsers waits while a network is only used by tasks that are being stopped. If the time is over first, it
+// returns the names of their services.
+func (s *Server) awaitEndingUsers(ctx context.Context, n swarmnet.Network) []string {
+	limit := endingWait
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)-answerEarly)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		changed := s.b.Changed()
+		ending := endingUsers(s.b.View(), n)
+		if len(ending) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ending
+		case <-changed:
+			time.Sleep(waitPause)
+		}
+	}
+}
+
+// endingUsers returns the names of the services that are leaving a network. It returns nil if any user stays.
+func endingUsers(v *state.State, n swarmnet.Network) []string {
+	var names []string
+	for s := range v.Services() {
+		wants := s.On(n.ID) || n.Spec.Ingress && state.PublishesIngress(s.Spec)
+		if wants && !s.Removing {
+			return nil
+		}
+		if s.On(n.ID) || len(s.VIPOn(n.ID)) > 0 {
+			names = append(names, s.Spec.Name)
+		}
+	}
+	for e := range v.EndpointsByNetwork(n.ID) {
+		t, ok := v.Task(e.Task)
+		if s, _ := v.Service(t.Service); !ok || t.Standalone() || t.Wanted() && !s.Removing {
+			return nil
+		}
+		names = append(names, t.ServiceName)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// stillEnding rewords the refusal to remove a network, if its users are being stopped already.
+func stillEnding(err error, n swarmnet.Network, services []string) error {
+	if len(services) == 0 || wire.ErrorInfoOf(err).Reason != wire.ReasonInUse {
+		return err
+	}
+	st := status.Convert(err).Proto()
+	st.Message = fmt.Sprintf("network %s is in use by tasks of %s that are still stopping: try again when they have ended",
+		n.Spec.Name, strings.Join(services, ", "))
+	return status.ErrorProto(st)
+}
