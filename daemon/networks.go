@@ -49,9 +49,14 @@ func (s *localServer) ListNetworks(context.Context, *pb.ListNetworksRequest) (*p
 	return resp, nil
 }
 
-func (s *localServer) GetNetwork(_ context.Context, req *pb.ObjectRef) (*pb.Network, error) {
+func (s *localServer) GetNetwork(ctx context.Context, req *pb.ObjectRef) (*pb.Network, error) {
 	n, err := s.d.local.Read().Network(req.GetRef())
 	if err != nil {
+		if a, err := s.d.awaitAgent(ctx); err == nil {
+			if n, ok := a.Assigned().Networks[swarmnet.NetworkID(req.GetRef())]; ok {
+				return wire.NetworkToProto(n), nil
+			}
+		}
 		return nil, refusal(err)
 	}
 	return networkToProto(n), nil

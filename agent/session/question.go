@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 
@@ -51,6 +52,8 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 const (
 	// maxLogs is the maximum size of the output in an answer, in octets.
 	maxLogs = 256 << 10
+	// minLogs is the least size that a question may ask for. The longest line fits into it.
+	minLogs = 16 << 10
 	// lineOverhead is about the size of a line without its text.
 	lineOverhead = 32
 )
@@ -64,13 +67,14 @@ func (s *Session) logs(ctx context.Context, q *pb.LogsQuestion) (*pb.LogsAnswer,
 	if q.GetSince() != nil {
 		query.Since = q.GetSince().AsTime()
 	}
+	limit := int(min(max(cmp.Or(q.GetMaxSize(), maxLogs), minLogs), maxLogs))
 	skip, size := q.GetSkip(), 0
 	err := s.cfg.Logs(ctx, swarmnet.TaskID(q.GetTask()), query, func(l executor.Line) error {
 		if skip > 0 && l.At.Equal(query.Since) {
 			skip--
 			return nil
 		}
-		if size += len(l.Data) + lineOverhead; size > maxLogs {
+		if size += len(l.Data) + lineOverhead; size > limit {
 			a.More = true
 			return errFull
 		}

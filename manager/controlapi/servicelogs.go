@@ -3,6 +3,8 @@ package controlapi
 import (
 	"context"
 	"maps"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -18,8 +20,10 @@ import (
 type LogsFunc func(ctx context.Context, n swarmnet.Node, q *pb.LogsQuestion) (*pb.LogsAnswer, error)
 
 const (
-	// logsAtOnce limits the questions of one call that are open at the same time, and so the memory for their answers.
+	// logsAtOnce limits the questions of one call that are open at the same time.
 	logsAtOnce = 8
+	// mergeSize is the output that a call holds while it merges, in octets. Each task gets an equal share.
+	mergeSize = 16 << 20
 	// logsKept is the maximum size of the output that a node keeps of a task.
 	logsKept = 2 << 20
 	// The pause between two questions about a followed task grows from shortLogsPause to longLogsPause while there is no
@@ -52,14 +56,14 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 			return err
 		}
 		if ref == "" {
-			ref = string(only.Service)
+			ref = string(only.In())
 		}
 	}
 	service, err := found(v.FindService(ref))
 	if err != nil {
 		return err
 	}
-	if only.ID != "" && only.Service != service.ID {
+	if only.ID != "" && only.In() != service.ID {
 		return status.Errorf(codes.InvalidArgument, "task %s does not belong to service %s", only.Name(), service.Spec.Name)
 	}
 	ask, done := s.b.NodeLogs()
@@ -67,15 +71,25 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	c := &logsCall{s: s, req: req, ask: ask, slots: make(chan struct{}, logsAtOnce), stream: stream, failed: map[swarmnet.NodeID]bool{}}
 	g, ctx := errgroup.WithContext(stream.Context())
 	begun := map[swarmnet.TaskID]bool{}
-	for {
+	for first := true; ; first = false {
 		changed := s.b.Changed()
 		v = s.b.View()
+		var logs []*taskLog
 		for t := range v.TasksByService(service.ID) {
 			if begun[t.ID] || only.ID != "" && t.ID != only.ID || t.Node == "" || t.Status.State < swarmnet.TaskStarting {
 				continue
 			}
 			begun[t.ID] = true
-			g.Go(func() error { return c.copyTask(ctx, t) })
+			q := &pb.LogsQuestion{Task: string(t.ID), Tail: req.GetTail(), Since: req.GetSince()}
+			logs = append(logs, &taskLog{task: t, next: q})
+		}
+		if first {
+			if err := c.merge(ctx, logs); err != nil || !req.GetFollow() {
+				return err
+			}
+		}
+		for _, l := range logs {
+			g.Go(func() error { return c.follow(ctx, l) })
 		}
 		maps.DeleteFunc(begun, func(id swarmnet.TaskID, _ bool) bool { _, ok := v.Task(id); return !ok })
 		_, further := v.Service(service.ID) // whether further tasks may begin
@@ -83,7 +97,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 			_, further = v.Task(only.ID)
 			further = further && !begun[only.ID]
 		}
-		if !req.GetFollow() || !further {
+		if !further {
 			return g.Wait()
 		}
 		select {
@@ -94,75 +108,130 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	}
 }
 
-// copyTask sends the output of a task. With follow, it returns when the task has ended.
-func (c *logsCall) copyTask(ctx context.Context, t swarmnet.Task) error {
-	q := &pb.LogsQuestion{Task: string(t.ID), Tail: c.req.GetTail(), Since: c.req.GetSince()}
-	for sent, pause := 0, shortLogsPause; ; pause = min(2*pause, longLogsPause) {
-		v := c.s.b.View()
-		n, ok := v.Node(t.Node)
-		if !ok {
-			return nil // its output is gone with it
+// taskLog is the position of a call in the output of one task.
+type taskLog struct {
+	task     swarmnet.Task
+	nodeName string
+	next     *pb.LogsQuestion
+	lines    []*pb.LogChunk // fetched, but not sent yet
+	fetched  int            // size of all fetched lines
+	more     bool           // the node has further lines already
+	ended    bool           // the task had ended before the last question
+}
+
+// merge sends the existing output of tasks, ordered by time.
+func (c *logsCall) merge(ctx context.Context, logs []*taskLog) error {
+	var g errgroup.Group
+	g.SetLimit(logsAtOnce)
+	for _, l := range logs {
+		l.next.MaxSize = uint32(mergeSize / len(logs))
+		g.Go(func() error { return c.fetch(ctx, l) })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	var queue []*taskLog // the log with the oldest line is last
+	enqueue := func(l *taskLog) {
+		if len(l.lines) > 0 {
+			at := l.lines[0].GetAt().AsTime()
+			i := sort.Search(len(queue), func(i int) bool { return queue[i].lines[0].GetAt().AsTime().Before(at) })
+			queue = slices.Insert(queue, i, l)
 		}
-		now, ok := v.Task(t.ID)
-		last := !c.req.GetFollow() || !ok || now.Status.State.Terminal()
-		size, more, err := c.copyAnswer(ctx, t, n, q)
-		if err != nil || ctx.Err() != nil {
+	}
+	for _, l := range logs {
+		enqueue(l)
+	}
+	for len(queue) > 0 {
+		l := queue[len(queue)-1]
+		queue = queue[:len(queue)-1]
+		if err := c.sendLine(l); err != nil {
 			return err
 		}
-		sent += size
-		if more && (c.req.GetFollow() || sent < logsKept) { // without follow, a task that writes fast must not hold the call
-			pause = shortLogsPause
-			continue
+		if len(l.lines) == 0 && l.more && l.fetched < logsKept { // a task that writes fast must not hold the call
+			if err := c.fetch(ctx, l); err != nil {
+				return err
+			}
 		}
-		if last {
-			return nil
-		}
-		if size > 0 {
-			pause = shortLogsPause
-		}
+		enqueue(l)
+	}
+	return nil
+}
+
+// follow sends the further output of a task, until the task has ended.
+func (c *logsCall) follow(ctx context.Context, l *taskLog) error {
+	for pause := time.Duration(0); l.more || !l.ended; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(pause):
 		}
+		if err := c.fetch(ctx, l); err != nil {
+			return err
+		}
+		switch {
+		case l.more:
+			pause = 0
+		case len(l.lines) > 0 || pause == 0:
+			pause = shortLogsPause
+		default:
+			pause = min(2*pause, longLogsPause)
+		}
+		for len(l.lines) > 0 {
+			if err := c.sendLine(l); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
 }
 
-// copyAnswer asks a node once and sends its answer. It returns the size of the output and whether there is more, and
-// sets q to the next question. It returns an error only if the stream fails.
-func (c *logsCall) copyAnswer(ctx context.Context, t swarmnet.Task, n swarmnet.Node, q *pb.LogsQuestion) (size int, more bool, err error) {
+// fetch asks a task's node for the next lines. If the node fails, the client is told once. fetch returns an error only
+// if the stream fails.
+func (c *logsCall) fetch(ctx context.Context, l *taskLog) error {
 	select {
 	case c.slots <- struct{}{}:
 		defer func() { <-c.slots }()
 	case <-ctx.Done():
-		return 0, false, nil
+		return nil
+	}
+	v := c.s.b.View()
+	t, hasTask := v.Task(l.task.ID)
+	n, hasNode := v.Node(l.task.Node)
+	l.more, l.ended = false, !hasTask || !hasNode || t.Status.State.Terminal()
+	if !hasNode {
+		return nil // its output is gone with it
 	}
 	var a *pb.LogsAnswer
 	why := status.Errorf(codes.Unavailable, "the node is %s", n.Status.State)
 	if n.Status.State == swarmnet.NodeReady {
-		a, why = c.ask(ctx, n, q)
+		a, why = c.ask(ctx, n, l.next)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ctx.Err() != nil {
-		return 0, false, nil
+	if ctx.Err() != nil || why != nil && c.failed[n.ID] {
+		return nil
 	}
 	if why != nil {
-		if c.failed[n.ID] {
-			return 0, false, nil
-		}
 		c.failed[n.ID] = true
-		return 0, false, c.stream.Send(&pb.ServiceLogLine{Node: string(n.ID), NodeName: n.Name(), Error: status.Convert(why).Message()})
+		return c.stream.Send(&pb.ServiceLogLine{Node: string(n.ID), NodeName: n.Name(), Error: status.Convert(why).Message()})
 	}
 	delete(c.failed, n.ID)
-	for _, l := range a.GetLines() {
-		size += len(l.GetData())
-		if err := c.stream.Send(&pb.ServiceLogLine{
-			Task: string(t.ID), TaskName: t.Name(), Node: string(n.ID), NodeName: n.Name(), Data: l.GetData(), Stderr: l.GetStderr(), At: l.GetAt(),
-		}); err != nil {
-			return size, false, err
-		}
+	l.nodeName, l.lines, l.more = n.Name(), a.GetLines(), a.GetMore()
+	for _, line := range l.lines {
+		l.fetched += len(line.GetData())
 	}
-	q.Tail, q.Since, q.Skip = 0, a.GetSince(), a.GetSkip()
-	return size, a.GetMore(), nil
+	l.next.Tail, l.next.Since, l.next.Skip = 0, a.GetSince(), a.GetSkip()
+	return nil
+}
+
+// sendLine sends the first fetched line of a task.
+func (c *logsCall) sendLine(l *taskLog) error {
+	line := l.lines[0]
+	l.lines = l.lines[1:]
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.stream.Send(&pb.ServiceLogLine{
+		Task: string(l.task.ID), TaskName: l.task.Name(), Node: string(l.task.Node), NodeName: l.nodeName,
+		Data: line.GetData(), Stderr: line.GetStderr(), At: line.GetAt(),
+	})
 }

@@ -106,7 +106,8 @@ type ControlClient interface {
 	ListNetworks(ctx context.Context, in *ListNetworksRequest, opts ...grpc.CallOption) (*ListNetworksResponse, error)
 	// GetNetwork returns a network.
 	GetNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Network, error)
-	// RemoveNetwork removes a network that no service, task or sandbox uses.
+	// RemoveNetwork removes a network that no service, task or sandbox uses. If its last tasks are being stopped, it
+	// waits for them, for at most 30 seconds.
 	RemoveNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveNetworkResponse, error)
 	// CreateService creates a service. Its addresses, ports and tasks follow after the call.
 	CreateService(ctx context.Context, in *CreateServiceRequest, opts ...grpc.CallOption) (*Service, error)
@@ -124,8 +125,9 @@ type ControlClient interface {
 	WaitService(ctx context.Context, in *WaitServiceRequest, opts ...grpc.CallOption) (*Service, error)
 	// RemoveService removes a service. Its tasks are stopped after the call.
 	RemoveService(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveServiceResponse, error)
-	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. The lines
-	// of one task are in order. A node that cannot be asked is left out, and a ServiceLogLine with an error says so.
+	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. Existing
+	// lines are ordered by time, followed ones within each task. A node that cannot be asked is left out,
+	// and a ServiceLogLine with an error says so.
 	ServiceLogs(ctx context.Context, in *ServiceLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ServiceLogLine], error)
 	// ListTasks returns tasks and their endpoints, including the last ended tasks.
 	ListTasks(ctx context.Context, in *ListTasksRequest, opts ...grpc.CallOption) (*ListTasksResponse, error)
@@ -454,7 +456,8 @@ type ControlServer interface {
 	ListNetworks(context.Context, *ListNetworksRequest) (*ListNetworksResponse, error)
 	// GetNetwork returns a network.
 	GetNetwork(context.Context, *ObjectRef) (*Network, error)
-	// RemoveNetwork removes a network that no service, task or sandbox uses.
+	// RemoveNetwork removes a network that no service, task or sandbox uses. If its last tasks are being stopped, it
+	// waits for them, for at most 30 seconds.
 	RemoveNetwork(context.Context, *ObjectRef) (*RemoveNetworkResponse, error)
 	// CreateService creates a service. Its addresses, ports and tasks follow after the call.
 	CreateService(context.Context, *CreateServiceRequest) (*Service, error)
@@ -472,8 +475,9 @@ type ControlServer interface {
 	WaitService(context.Context, *WaitServiceRequest) (*Service, error)
 	// RemoveService removes a service. Its tasks are stopped after the call.
 	RemoveService(context.Context, *ObjectRef) (*RemoveServiceResponse, error)
-	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. The lines
-	// of one task are in order. A node that cannot be asked is left out, and a ServiceLogLine with an error says so.
+	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. Existing
+	// lines are ordered by time, followed ones within each task. A node that cannot be asked is left out,
+	// and a ServiceLogLine with an error says so.
 	ServiceLogs(*ServiceLogsRequest, grpc.ServerStreamingServer[ServiceLogLine]) error
 	// ListTasks returns tasks and their endpoints, including the last ended tasks.
 	ListTasks(context.Context, *ListTasksRequest) (*ListTasksResponse, error)

@@ -1246,7 +1246,9 @@ type LogsQuestion struct {
 	// Only lines from this time on. Absent: no limit.
 	Since *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	// Number of lines to leave out of those whose time is exactly since.
-	Skip          uint32 `protobuf:"varint,4,opt,name=skip,proto3" json:"skip,omitempty"`
+	Skip uint32 `protobuf:"varint,4,opt,name=skip,proto3" json:"skip,omitempty"`
+	// Size of the answer in octets, from 16 KiB to 256 KiB. 0: the largest.
+	MaxSize       uint32 `protobuf:"varint,5,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1305,6 +1307,13 @@ func (x *LogsQuestion) GetSince() *timestamppb.Timestamp {
 func (x *LogsQuestion) GetSkip() uint32 {
 	if x != nil {
 		return x.Skip
+	}
+	return 0
+}
+
+func (x *LogsQuestion) GetMaxSize() uint32 {
+	if x != nil {
+		return x.MaxSize
 	}
 	return 0
 }
@@ -2170,12 +2179,13 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"AskRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
-	"\bquestion\x18\x02 \x01(\v2\x15.swarmnet.v1.QuestionR\bquestion\"|\n" +
+	"\bquestion\x18\x02 \x01(\v2\x15.swarmnet.v1.QuestionR\bquestion\"\x97\x01\n" +
 	"\fLogsQuestion\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x12\n" +
 	"\x04tail\x18\x02 \x01(\rR\x04tail\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
-	"\x04skip\x18\x04 \x01(\rR\x04skip\"\x93\x01\n" +
+	"\x04skip\x18\x04 \x01(\rR\x04skip\x12\x19\n" +
+	"\bmax_size\x18\x05 \x01(\rR\amaxSize\"\x93\x01\n" +
 	"\n" +
 	"LogsAnswer\x12+\n" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +

@@ -75,7 +75,7 @@ type LocalClient interface {
 	// ListNetworks returns the networks of this node, without those of the cluster. Each node has the networks bridge,
 	// host and none.
 	ListNetworks(ctx context.Context, in *ListNetworksRequest, opts ...grpc.CallOption) (*ListNetworksResponse, error)
-	// GetNetwork returns a network of this node. It does not find networks of the cluster.
+	// GetNetwork returns a network of this node. By a full id, it also finds one of the cluster that this node uses.
 	GetNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Network, error)
 	// RemoveNetwork removes a network of this node that no sandbox uses.
 	RemoveNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveNetworkResponse, error)
@@ -479,7 +479,7 @@ type LocalServer interface {
 	// ListNetworks returns the networks of this node, without those of the cluster. Each node has the networks bridge,
 	// host and none.
 	ListNetworks(context.Context, *ListNetworksRequest) (*ListNetworksResponse, error)
-	// GetNetwork returns a network of this node. It does not find networks of the cluster.
+	// GetNetwork returns a network of this node. By a full id, it also finds one of the cluster that this node uses.
 	GetNetwork(context.Context, *ObjectRef) (*Network, error)
 	// RemoveNetwork removes a network of this node that no sandbox uses.
 	RemoveNetwork(context.Context, *ObjectRef) (*RemoveNetworkResponse, error)

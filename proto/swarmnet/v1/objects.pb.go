@@ -3066,6 +3066,7 @@ type ServiceStatus struct {
 	// Number of nodes with a connection to a manager.
 	Nodes uint32 `protobuf:"varint,5,opt,name=nodes,proto3" json:"nodes,omitempty"`
 	// Number of these nodes that have applied the service's current names, virtual addresses and published ports.
+	// A node does not count if a program, a sandbox or a firewall blocks a published port there.
 	Answering uint32 `protobuf:"varint,6,opt,name=answering,proto3" json:"answering,omitempty"`
 	// Reasons why the service has not converged, at most 20. A converged service has problems if a node cannot publish one
 	// of its ports.
