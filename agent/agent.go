@@ -45,6 +45,7 @@ type Agent struct {
 	session *session.Session
 	fabric  *reconcile.Loop[overlay.Desired]
 	mesh    *reconcile.Loop[ingress.Mesh]
+	ports   portReport
 	// firewall runs slow tools such as firewall-cmd. It has its own loop, so that networks do not wait for it.
 	firewall *reconcile.Loop[struct{}]
 	runners  *runner.Runners
@@ -109,7 +110,7 @@ func New(cfg Config) (*Agent, error) {
 		}
 	}
 	p.executor, err = process.New(process.Config{
-		Dir: cfg.tasksDir(), Changed: changed, Logger: cfg.Logger, Policy: cfg.Workloads,
+		Dir: cfg.tasksDir(), EndedDir: cfg.endedDir(), Changed: changed, Logger: cfg.Logger, Policy: cfg.Workloads,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("agent: take up the running tasks: %w", err)
@@ -284,6 +285,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	if vnis := a.vnis.Load(); vnis == nil || want.Mesh.VNI != 0 && !(*vnis)[want.Mesh.VNI] {
 		return due // the mesh needs the ingress network in the fabric
 	}
+	a.setShadowed(ingress.Shadowed(set, want.Mesh))
 	mesh := a.mesh.Set(want.Mesh)
 	if a.inCluster() {
 		a.ackLater(pendingAck{r.Set.Revision, fabric, mesh})
@@ -371,7 +373,7 @@ func (a *Agent) applyMesh(ctx context.Context, m ingress.Mesh) error {
 		}
 		return err
 	}
-	defer func() { a.session.Degraded(a.parts.balancer.Degraded()) }()
+	defer a.reportDegraded()
 	return a.parts.balancer.Mesh(ctx, m)
 }
 

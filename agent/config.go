@@ -83,6 +83,7 @@ func (c Config) withDefaults() Config {
 
 func (c Config) assignmentsFile() string { return filepath.Join(c.DataDir, "assignments") }
 func (c Config) gossipKeyFile() string   { return filepath.Join(c.DataDir, "gossip.key") }
+func (c Config) endedDir() string        { return filepath.Join(c.RunDir, "ended") }
 func (c Config) tasksDir() string        { return filepath.Join(c.RunDir, "tasks") }
 func (c Config) netnsDir() string        { return filepath.Join(c.RunDir, "netns") }
 func (c Config) sysctlFile() string      { return filepath.Join(c.RunDir, "sysctls.json") }

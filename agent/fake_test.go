@@ -222,6 +222,7 @@ func (f fakeExecutor) Remove(_ context.Context, id swarmnet.TaskID) error {
 	f.do("forget "+string(id), func() { delete(f.workloads, id) })
 	return nil
 }
+func (f fakeExecutor) KeepOutput(swarmnet.TaskID, swarmnet.ServiceID) error { return nil }
 func (f fakeExecutor) Logs(context.Context, swarmnet.TaskID, executor.LogQuery, func(executor.Line) error) error {
 	return nil
 }

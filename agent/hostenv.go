@@ -95,9 +95,6 @@ func (a *Agent) holds(p swarmnet.PortSpec) bool {
 	return slices.ContainsFunc(a.parts.balancer.Held(), p.Clashes)
 }
 
-// Degraded returns the published ports that this node cannot publish because other programs use them.
-func (a *Agent) Degraded() []swarmnet.DegradedPort { return a.parts.balancer.Degraded() }
-
 // RefusedQueries returns, for sandboxes and tasks of this node by name, the number of DNS queries that were refused
 // because too many were in flight.
 func (a *Agent) RefusedQueries() map[string]uint64 {

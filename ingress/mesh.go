@@ -122,9 +122,9 @@ func (b *meshBuilder) addCandidates(port *Port, p swarmnet.PortSpec, current, fo
 	}
 }
 
-// claim returns the port of an owner, and adds it if it is new. It returns nil if another owner has the port. This is
-// only possible for a moment between two revisions, because managers give a port to one service, and a node to one
-// sandbox. All nodes choose the same owner: a sandbox before a service, then the lower id.
+// claim returns the port of an owner, and adds it if it is new. It returns nil if another owner has the port. Two
+// services only clash for a moment between two revisions; for a sandbox and a service, see Shadowed. All nodes choose
+// the same owner: a sandbox before a service, then the lower id.
 func (b *meshBuilder) claim(by changes.Owner, p swarmnet.PortSpec) *Port {
 	if p.Published == 0 {
 		return nil

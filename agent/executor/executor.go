@@ -204,6 +204,8 @@ type Executor interface {
 	List() []swarmnet.TaskID
 	// Remove removes a workload and its output. A running workload is killed first.
 	Remove(ctx context.Context, id swarmnet.TaskID) error
+	// KeepOutput keeps the output of a service's task for Logs after Remove. The size of all such output is limited.
+	KeepOutput(id swarmnet.TaskID, service swarmnet.ServiceID) error
 	// Logs passes the output of a workload to sink.
 	Logs(ctx context.Context, id swarmnet.TaskID, q LogQuery, sink func(Line) error) error
 }

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/gossip"
 )
@@ -33,6 +34,7 @@ func (r *runner) release(ctx context.Context, want desired.Task) error {
 // takeAway removes everything of a task.
 func (r *runner) takeAway(ctx context.Context, want desired.Task) (bool, error) {
 	r.publish(want, gossip.EndpointUnknown)
+	r.keepOutput(want)
 	if err := r.cfg.Executor.Remove(ctx, r.id); err != nil {
 		return false, err
 	}
@@ -41,6 +43,17 @@ func (r *runner) takeAway(ctx context.Context, want desired.Task) (bool, error) 
 		return false, err
 	}
 	return false, errDropped
+}
+
+// keepOutput keeps the output of a task that stays in its service's history. want is empty if the task's assignment
+// ended before this daemon started.
+func (r *runner) keepOutput(want desired.Task) {
+	if want.ID != "" && want.Standalone() || want.Desired == swarmnet.DesireRemove {
+		return
+	}
+	if err := r.cfg.Executor.KeepOutput(r.id, want.Service); err != nil {
+		r.cfg.Logger.Warn("the output of an ended task cannot be kept", "task", swarmnet.ShortID(r.id), "err", err)
+	}
 }
 
 func (r *runner) endChecks() {

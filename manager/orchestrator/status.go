@@ -28,8 +28,8 @@ func Status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) sw
 	}
 	done := c.countTasks()
 	serving := done && c.out.Running > 0 // without a running task, no node has to answer
-	c.countNodes(nodes, serving)
-	c.out.Converged = done && (!serving || c.out.Answering == c.out.Nodes)
+	applied := c.countNodes(nodes, serving)
+	c.out.Converged = done && (!serving || applied == c.out.Nodes)
 	return c.out
 }
 
@@ -129,9 +129,9 @@ func (c *convergence) problem(p swarmnet.ServiceProblem) {
 	}
 }
 
-// countNodes counts the connected nodes, and those that have applied the service with its current tasks. If serving is
-// set, it adds the problems of the others.
-func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) {
+// countNodes counts the connected nodes, and those that answer. It returns how many have applied the service with its
+// current tasks: such a node does not answer if a port is blocked there. If serving is set, it adds the nodes' problems.
+func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) (applied uint32) {
 	newest := c.Meta.Updated
 	for _, t := range c.tasks {
 		if !t.Status.State.Terminal() {
@@ -149,8 +149,9 @@ func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) {
 			c.problem(swarmnet.ServiceProblem{Reason: reason, Failed: failed, Node: n.ID, NodeName: n.Name()})
 		}
 		c.out.Nodes++
-		if n.Applied >= newest {
-			c.out.Answering++
+		answers := n.Applied >= newest
+		if answers {
+			applied++
 		} else {
 			failures := len(c.out.Problems)
 			for _, f := range n.Failures {
@@ -165,14 +166,20 @@ func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) {
 		for _, f := range n.Failures {
 			if f.Part == swarmnet.PartFirewall && len(c.Spec.Ports) > 0 {
 				report("another firewall is in the way of published ports: "+f.Why, true)
+				answers = false
 			}
 		}
 		for _, d := range n.Degraded {
-			if slices.ContainsFunc(c.IngressPorts(), func(p swarmnet.PortSpec) bool { return p.Published == d.Published && p.Protocol == d.Protocol }) {
+			if c.publishes(n.ID, d) {
 				report(d.Why+": it is not published there", true)
+				answers = answers && d.HostIP.IsLoopback() // other hosts are not affected then
 			}
 		}
+		if answers {
+			c.out.Answering++
+		}
 	}
+	return applied
 }
 
 func notApplied(f swarmnet.PartFailure) string {
@@ -183,6 +190,14 @@ func notApplied(f swarmnet.PartFailure) string {
 		return "networks are not fully applied: " + f.Why
 	}
 	return f.Part + " is not applied: " + f.Why
+}
+
+// publishes reports whether the service should have a port on a node.
+func (c *convergence) publishes(node swarmnet.NodeID, d swarmnet.DegradedPort) bool {
+	same := func(p swarmnet.PortSpec) bool { return p.Published == d.Published && p.Protocol == d.Protocol }
+	return slices.ContainsFunc(c.IngressPorts(), same) || slices.ContainsFunc(c.tasks, func(t swarmnet.Task) bool {
+		return t.Node == node && t.Wanted() && slices.ContainsFunc(t.Ports, same)
+	})
 }
 
 // needs reports whether the service is affected if a node cannot apply part. Published ports matter if the service has

@@ -109,8 +109,8 @@ func TestStatusOfNodes(t *testing.T) {
 		{"nothing is published", service(), []swarmnet.Node{node("n1", 6, refused)}, "false 1/1 updated=1 nodes=0/1; n1: the node has not applied the service yet"},
 		{"its own sandbox, and another", service(), []swarmnet.Node{node("n1", 6, swarmnet.PartFailure{Part: "sandbox web.1.0123456789ab", Why: "busy"}, swarmnet.PartFailure{Part: "sandbox db.1.x", Why: "busy"})},
 			"false 1/1 updated=1 nodes=0/1; n1: sandbox web.1.0123456789ab is not applied: busy!"},
-		{"a held port", service(port), []swarmnet.Node{held}, "true 1/1 updated=1 nodes=1/1; n2: port 80 is held: it is not published there!"},
-		{"another firewall", service(port), []swarmnet.Node{node("n1", 7, dropped)}, "true 1/1 updated=1 nodes=1/1; n1: another firewall is in the way of published ports: chain f drops it!"},
+		{"a held port", service(port), []swarmnet.Node{held}, "true 1/1 updated=1 nodes=0/1; n2: port 80 is held: it is not published there!"},
+		{"another firewall", service(port), []swarmnet.Node{node("n1", 7, dropped)}, "true 1/1 updated=1 nodes=0/1; n1: another firewall is in the way of published ports: chain f drops it!"},
 		{"another firewall, no ports", service(), []swarmnet.Node{node("n1", 7, dropped)}, "true 1/1 updated=1 nodes=1/1"},
 	} {
 		if got := summary(Status(c.s, tasks, c.nodes)); got != c.want {

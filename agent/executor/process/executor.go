@@ -23,6 +23,8 @@ import (
 type Config struct {
 	// Dir contains the directories of the tasks. It may be on a tmpfs.
 	Dir string
+	// EndedDir contains the output that KeepOutput has kept. It is on the file system of Dir. Empty: none is kept.
+	EndedDir string
 	// Changed is called after each change of a workload's status. It must not block.
 	Changed func(swarmnet.TaskID)
 	Logger  *slog.Logger
@@ -36,6 +38,8 @@ type Executor struct {
 
 	mu   sync.Mutex
 	held map[swarmnet.TaskID]*holding
+
+	endedMu sync.Mutex // orders the changes of EndedDir
 }
 
 var _ executor.Executor = (*Executor)(nil)

@@ -24,20 +24,24 @@ var errUntil = errors.New("what is asked for ends here")
 
 // Logs implements executor.Executor.
 func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error {
-	h, err := e.get(id)
-	if err != nil {
-		return err
+	h, unknown := e.get(id)
+	var f *os.File
+	err := os.ErrNotExist
+	if unknown == nil {
+		f, err = os.Open(filepath.Join(h.dir, logFile))
 	}
-	path := filepath.Join(h.dir, logFile)
-	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil
+		f, err = e.openEnded(id)
+		q.Follow = false
+	}
+	if errors.Is(err, os.ErrNotExist) {
+		return unknown
 	} else if err != nil {
 		return err
 	}
 	defer func() { f.Close() }()
 	r := bufio.NewReaderSize(f, 2*maxLine)
-	err = e.read(ctx, h, path, r, &f, q, sink)
+	err = e.read(ctx, h, f.Name(), r, &f, q, sink)
 	if errors.Is(err, errUntil) {
 		return nil
 	}

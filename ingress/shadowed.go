@@ -1,0 +1,45 @@
+package ingress
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Shadowed returns the ports of services that lead to one of the node's own sandboxes instead, ordered. The managers
+// may give such a port to a service, because they do not know the ports of sandboxes. m is the mesh of set.
+func Shadowed(set swarmnet.AssignmentSet, m Mesh) []swarmnet.DegradedPort {
+	owners := map[PortKey]swarmnet.TaskID{}
+	for _, p := range m.Ports {
+		if p.Service == "" {
+			owners[p.Key()] = p.Task
+		}
+	}
+	if len(owners) == 0 {
+		return nil
+	}
+	var out []swarmnet.DegradedPort
+	check := func(ports []swarmnet.PortSpec, mode swarmnet.PublishMode) {
+		for _, p := range ports {
+			if id, ok := owners[keyOf(p)]; ok && p.Mode == mode {
+				out = append(out, swarmnet.DegradedPort{
+					Protocol: p.Protocol, Published: p.Published, HostIP: keyOf(p).HostIP,
+					Why: fmt.Sprintf("port %d/%s is in use by sandbox %s", p.Published, p.Protocol, set.Tasks[id].Name()),
+				})
+			}
+		}
+	}
+	for _, s := range set.Services {
+		if !s.Removing {
+			check(s.Ports, swarmnet.PublishIngress)
+		}
+	}
+	for _, t := range set.Tasks {
+		if !t.Standalone() && t.Wanted() {
+			check(t.Ports, swarmnet.PublishHost)
+		}
+	}
+	slices.SortFunc(out, swarmnet.DegradedPort.Compare)
+	return slices.Compact(out)
+}
