@@ -40,6 +40,7 @@ var withoutLab = []string{"mesh", "idle", "programming", "still", "path", "endpo
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	os.Setenv("SWARMNET_VERIFY", "0") // the fixed time for which commands watch new tasks is no part of any figure
 	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)

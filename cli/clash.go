@@ -38,7 +38,7 @@ func (a *app) noteClashes(ctx context.Context, networks ...swarmnet.Network) {
 		return
 	}
 	for _, c := range found {
-		fmt.Fprintf(a.stderr, "note: %s; `swarmnet network inspect %s` says what to do\n", c, c.Network)
+		fmt.Fprintf(a.stderr, "note: %s; `swarmnet network inspect %s` says what to do\n", printable(c.String()), c.Network)
 	}
 }
 

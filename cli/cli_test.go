@@ -55,6 +55,15 @@ func TestWrongUsage(t *testing.T) {
 	}
 }
 
+// -h of run takes a hostname. Without one it shows the help.
+func TestRunBareH(t *testing.T) {
+	var out bytes.Buffer
+	code := Run(t.Context(), []string{"run", "-h"}, nil, &out, &out)
+	if code != 0 || !strings.Contains(out.String(), "-h, --hostname") {
+		t.Errorf("status %d: %s", code, &out)
+	}
+}
+
 func TestNoDaemon(t *testing.T) {
 	var out, errs bytes.Buffer
 	code := Run(t.Context(), []string{"--host", "unix:///nonexistent/s.sock", "node", "ls"}, nil, &out, &errs)

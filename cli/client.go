@@ -17,8 +17,13 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 	if a.conn != nil {
 		return a.conn, nil
 	}
+	after, err := envDuration(noticeEnv, defaultNotice)
+	if err != nil {
+		return nil, err
+	}
+	slow := &notices{w: a.stderr, after: after, printed: map[string]bool{}}
 	c, err := client.Dial(ctx, client.Config{Host: a.host, CertPath: a.certPath, Options: []grpc.DialOption{
-		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithDisableRetry(),
+		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithChainUnaryInterceptor(slow.intercept), grpc.WithDisableRetry(),
 	}})
 	var wrong *swarmnet.FieldError
 	if errors.As(err, &wrong) {

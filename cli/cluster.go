@@ -18,7 +18,8 @@ import (
 )
 
 func (a *app) clusterCmd() *cobra.Command {
-	cmd := group(&cobra.Command{Use: "cluster", Short: "Make, join and leave a cluster (docker swarm)"})
+	cmd := group(&cobra.Command{Use: "cluster", Aliases: []string{"swarm"},
+		Short: "Make, join and leave a cluster (docker swarm)"})
 	cmd.AddCommand(a.clusterInitCmd(), a.clusterJoinCmd(), a.clusterLeaveCmd(), a.clusterInfoCmd(), a.joinTokenCmd(), a.clusterUpdateCmd(), a.adminCertCmd(),
 		a.clusterBackupCmd(), a.clusterRestoreCmd())
 	return cmd

@@ -65,9 +65,9 @@ func writeFindings(w io.Writer, rows []finding) error {
 	tw := tabwriter.NewWriter(w, 10, 1, 3, ' ', 0)
 	fmt.Fprintln(tw, "CHECK\tVERDICT\tFOUND")
 	for _, r := range rows {
-		fmt.Fprintf(tw, "%s\t%s\t%s\n", r.Check, r.Verdict, r.Found)
+		fmt.Fprintf(tw, "%s\t%s\t%s\n", r.Check, r.Verdict, printable(r.Found))
 		if r.Cure != "" {
-			fmt.Fprintf(tw, "\t\tcure: %s\n", r.Cure)
+			fmt.Fprintf(tw, "\t\tcure: %s\n", printable(r.Cure))
 		}
 	}
 	return tw.Flush()

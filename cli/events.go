@@ -40,7 +40,7 @@ func (e event) String() string {
 	if e.Detail != "" {
 		s += ": " + e.Detail
 	}
-	return s
+	return printable(s)
 }
 
 var (

@@ -93,6 +93,7 @@ func newSession(t *testing.T, f *fake) session {
 	t.Helper()
 	t.Setenv("SWARMNET_HOST", "unix:///run/swarmnet/swarmnet.sock") // shown in the help
 	t.Setenv("SWARMNET_CERT_PATH", "")
+	t.Setenv(noticeEnv, "0")
 	path := filepath.Join(t.TempDir(), "s.sock")
 	l, err := net.Listen("unix", path)
 	if err != nil {
@@ -358,7 +359,22 @@ func (f *fakeCluster) ListNodes(context.Context, *pb.ListNodesRequest) (*pb.List
 	return &pb.ListNodesResponse{Nodes: []*pb.Node{someNodeOfCluster()}}, f.err
 }
 
-func (f *fakeCluster) GetNode(context.Context, *pb.ObjectRef) (*pb.Node, error) {
+func (f *fakeCluster) GetService(_ context.Context, r *pb.ObjectRef) (*pb.Service, error) {
+	if f.err != nil {
+		return nil, f.err
+	}
+	for _, s := range f.services {
+		if s.GetSpec().GetName() == r.GetRef() {
+			return s, nil
+		}
+	}
+	return nil, status.Errorf(codes.NotFound, "service %s does not exist", r.GetRef())
+}
+
+func (f *fakeCluster) GetNode(_ context.Context, r *pb.ObjectRef) (*pb.Node, error) {
+	if r.GetRef() == "nosuch" {
+		return nil, status.Error(codes.NotFound, "node nosuch does not exist")
+	}
 	return someNodeOfCluster(), f.err
 }
 

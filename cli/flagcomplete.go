@@ -23,7 +23,7 @@ var flagValues = map[string][]string{
 	"security-opt":      {"no-new-privileges", "no-new-privileges=false"},
 	"role":              {"worker", "manager"},
 	"tail":              {"all"},
-	"type":              {"sandbox", "network"},
+	"type":              objectKinds,
 	"order":             {"stop-first", "start-first"},
 	"failure-action":    {"pause", "continue", "rollback"},
 	"restart-condition": {"any", "on-failure", "none"},

@@ -15,7 +15,7 @@ var helpTexts = map[string]helpText{
 
 Commands for sandboxes stand alone, like docker's for containers (run, ps, exec, …). Commands for
 networks, services, nodes and the cluster begin with that noun. To try swarmnet, "swarmnet lab up"
-starts a whole cluster on this machine.`},
+starts a whole cluster on this machine. Docker's nouns "container" and "swarm" work, too.`},
 
 	"network": {long: `Manage networks. Bridge, macvlan and cni networks belong to this node, overlay networks to its
 cluster.`},
@@ -42,7 +42,7 @@ traffic: seal it with a passphrase. If FILE is -, the backup goes to the standar
 
 Docker has no such command.`,
 		example: `  swarmnet cluster backup cluster.backup
-  swarmnet cluster backup --passphrase-file secret cluster.backup`,
+  swarmnet cluster backup --passphrase-file secret sealed.backup`,
 	},
 	"cluster restore": {
 		long: `Create a cluster from a file that "cluster backup" wrote, with this node as its only manager. Use it if
@@ -52,7 +52,7 @@ the standard input.
 
 Docker has no such command.`,
 		example: `  swarmnet cluster restore cluster.backup
-  swarmnet cluster restore --passphrase-file secret --advertise-addr 192.0.2.1 cluster.backup`,
+  swarmnet cluster restore --passphrase-file secret --advertise-addr 192.0.2.1 sealed.backup`,
 	},
 	"cluster join": {
 		long: `Join this node to a cluster. The token decides whether it becomes a worker or a manager. The address
@@ -116,7 +116,7 @@ Like docker node ls. The name filter matches the beginning of a name.`,
 	"node inspect": {
 		long: `Show all fields of nodes, as a JSON array.
 
-Like docker node inspect, but with swarmnet's own fields.`,
+Like docker node inspect, with swarmnet's own fields beside docker's.`,
 		example: `  swarmnet node inspect --pretty self
   swarmnet node inspect --format '{{.Status.State}}' n1`,
 	},
@@ -166,6 +166,9 @@ waits until all run. Ctrl-C ends only the waiting: the service converges in the 
 output is not a terminal, each error is printed once. If tasks keep failing for longer than
 --update-monitor (at least 30s), the command then ends with status 1, and the service stays.
 
+Then the new tasks must keep running for the time of --verify. If they fail to do so three times, or
+once without being restarted, the command ends with status 1.
+
 An external service (--mode external) has no tasks of its own and takes no COMMAND. Instead,
 sandboxes join it:
   - Any node can run one, with "run --network NET --label swarmnet.service=NAME". NET must be
@@ -181,7 +184,7 @@ Like docker service create, with these differences:
   - --host after "service create" adds to the hosts file. To choose the daemon, put --host before
     "service".`,
 		example: `  swarmnet service create --name web --replicas 3 --network app --publish 8080:80 -- swarmnet whoami
-  swarmnet service create --mode global --constraint node.labels.zone==a -- /opt/agent
+  swarmnet service create --name agent --mode global --constraint node.labels.zone==a -- /opt/agent
   swarmnet service create --name db --mode external --network app
   swarmnet run -d --network app --label swarmnet.service=db -- postgres -D /srv/db`,
 	},
@@ -196,7 +199,7 @@ number of running sandboxes that have joined it.`,
 	"service inspect": {
 		long: `Show all fields of services, as a JSON array.
 
-Like docker service inspect, but with swarmnet's own fields.`,
+Like docker service inspect, with swarmnet's own fields beside docker's.`,
 		example: `  swarmnet service inspect --pretty web
   swarmnet service inspect --format '{{.Ports}}' web`,
 	},
@@ -243,19 +246,21 @@ Like docker service rm.`,
 		example: `  swarmnet service rm web api`,
 	},
 	"service logs": {
-		long: `Show the output of a service's tasks on all nodes, including the last ended tasks. Each line begins
+		long: `Show the output of a service's tasks on all nodes, or of one task, ordered by time. This includes the
+ended tasks that "service ps" lists: each node keeps 32 MiB of their output. Each line begins
 with TASK@NODE. If a node cannot be asked, its output is missing and a line on standard error says
 so. If the manager has an older version, only the output of tasks on this node is shown.
 
 Like docker service logs.`,
 		example: `  swarmnet service logs -f --tail 20 web
-  swarmnet service logs --since 10m --timestamps web`,
+  swarmnet service logs --since 10m --timestamps web
+  swarmnet service logs --raw web.1`,
 	},
 
 	"port": {example: `  swarmnet port db
   swarmnet port db 5432/tcp`},
 	"inspect": {example: `  swarmnet inspect db
-  swarmnet inspect --format '{{.State}}' db
+  swarmnet inspect --format '{{.State.Running}} {{.NetworkSettings.Networks.mynet.IPAddress}}' db
   swarmnet inspect --type network mynet`},
 	"network create": {example: `  swarmnet network create mynet
   swarmnet network create -d overlay --attachable app
@@ -371,7 +376,12 @@ ICMP error. 1500 restores the link, and so does a reboot of the node.`,
 func (a *app) finish(root *cobra.Command) {
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
-		text := helpTexts[strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")]
+		path := strings.TrimPrefix(cmd.CommandPath(), root.Name()+" ")
+		path = strings.TrimPrefix(strings.TrimPrefix(path, "container "), "system ") // the same commands have no noun, too
+		if path == "info" {
+			path = "cluster info"
+		}
+		text := helpTexts[path]
 		if cmd.Long == "" {
 			cmd.Long = text.long
 		}

@@ -58,12 +58,12 @@ func (a *app) clusterInfoCmd() *cobra.Command {
 			i.Role = strings.ToLower(strings.TrimPrefix(r.GetRole().String(), "ROLE_"))
 		}
 		if format != "" {
-			return a.showObjects([]view.Value{view.Of(i)}, format, false)
+			return a.showObjects([]view.Value{view.Of(i).With(view.Of(i.docker()))}, format, false)
 		}
 		showInfo(a.stdout, i)
 		return nil
 	}}
-	cmd.Flags().StringVar(&format, "format", "", "json or a Go template")
+	cmd.Flags().StringVarP(&format, "format", "f", "", "json or a Go template")
 	return cmd
 }
 
@@ -72,7 +72,7 @@ func showInfo(w io.Writer, i clusterInfo) {
 	defer tw.Flush()
 	line := func(key string, value any) {
 		if s := fmt.Sprint(value); s != "" && s != "[]" {
-			fmt.Fprintf(tw, "%s:\t%s\n", key, s)
+			fmt.Fprintf(tw, "%s:\t%s\n", key, printable(s))
 		}
 	}
 	line("Cluster", i.State)
@@ -139,12 +139,12 @@ func (a *app) versionCmd() *cobra.Command {
 			v.Daemon = &daemonVersion{r.GetVersion(), r.GetCommit(), r.GetGoVersion(), r.GetKernel(), r.GetFeatures(), r.GetBalancer(), r.GetBalancerWhy()}
 		}
 		if format != "" {
-			return a.showObjects([]view.Value{view.Of(v)}, format, false)
+			return a.showObjects([]view.Value{view.Of(v).With(view.Of(v.docker()))}, format, false)
 		}
 		showVersions(a.stdout, v, err)
 		return nil
 	}}
-	cmd.Flags().StringVar(&format, "format", "", "json or a Go template")
+	cmd.Flags().StringVarP(&format, "format", "f", "", "json or a Go template")
 	return cmd
 }
 

@@ -24,17 +24,22 @@ func inspectCmd(a *app, what, short string, complete cobra.CompletionFunc, get f
 			return usagef("--pretty and --format exclude each other")
 		}
 		objs, errs := []view.Value{}, []error(nil)
+		networks := a.networkLookup(cmd.Context())
 		for _, ref := range args {
 			obj, err := get(cmd.Context(), ref)
 			if err != nil {
 				errs = append(errs, errors.New(explain(err)))
 				continue
 			}
-			objs = append(objs, view.Of(obj))
+			v := view.Of(obj)
+			if !pretty {
+				v = v.With(view.Of(dockerFields(obj, networks)))
+			}
+			objs = append(objs, v)
 		}
 		return errors.Join(a.showObjects(objs, format, pretty), errors.Join(errs...))
 	}}
-	cmd.Flags().StringVar(&format, "format", "", "json or a Go template")
+	cmd.Flags().StringVarP(&format, "format", "f", "", "json or a Go template")
 	cmd.Flags().BoolVar(&pretty, "pretty", false, "print indented text instead of JSON")
 	return cmd
 }
@@ -66,14 +71,14 @@ func (a *app) showObjects(objs []view.Value, format string, pretty bool) error {
 		_, err = fmt.Fprintln(a.stdout, string(b))
 		return err
 	}
-	t, err := parseTemplate(unescape(format))
+	parsed, err := parseTemplate(unescape(format))
 	if err != nil {
 		return err
 	}
-	t.Option("missingkey=error")
+	t := view.NewTemplate(parsed)
 	for _, o := range objs {
 		var b strings.Builder
-		if err := t.Execute(&b, o.Plain()); err != nil {
+		if err := t.Execute(&b, o); err != nil {
 			return usagef("--format: %v", strings.TrimPrefix(err.Error(), "template: "))
 		}
 		fmt.Fprintln(a.stdout, b.String())
@@ -90,16 +95,16 @@ func prettyPrint(w io.Writer, v view.Value, depth int) {
 			switch {
 			case f.Value.Empty():
 			case f.Value.Scalar():
-				fmt.Fprintf(w, "%s%s:\t%v\n", indent, f.Name, f.Value.Any())
+				fmt.Fprintf(w, "%s%s:\t%v\n", indent, printable(f.Name), printable(fmt.Sprint(f.Value.Any())))
 			default:
-				fmt.Fprintf(w, "%s%s:\n", indent, f.Name)
+				fmt.Fprintf(w, "%s%s:\n", indent, printable(f.Name))
 				prettyPrint(w, f.Value, depth+1)
 			}
 		}
 	case []view.Value:
 		for _, e := range x {
 			if e.Scalar() {
-				fmt.Fprintf(w, "%s%v\n", indent, e.Any())
+				fmt.Fprintf(w, "%s%v\n", indent, printable(fmt.Sprint(e.Any())))
 				continue
 			}
 			prettyPrint(w, e, depth)

@@ -95,7 +95,7 @@ func (a *app) rmCmd() *cobra.Command {
 
 Like docker rm, but without volumes and links. A service's task is removed with its service.
 "swarmnet prune" removes all stopped sandboxes.`,
-		Example: "  swarmnet rm db\n  swarmnet rm -f $(swarmnet ps -aq)",
+		Example: "  swarmnet rm db\n  swarmnet rm -f $(swarmnet ps -aq --filter is-task=false)",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			local, err := a.node(cmd.Context())
 			if err != nil {
@@ -127,48 +127,4 @@ Like docker wait. For a sandbox that has stopped already, the status is printed 
 				return strconv.Itoa(int(m.GetStatus().GetExitCode())), err
 			})
 		}}
-}
-
-// inspectAnyCmd returns `swarmnet inspect`, for sandboxes and networks.
-func (a *app) inspectAnyCmd() *cobra.Command {
-	var (
-		kind    string
-		verbose bool
-	)
-	get := func(ctx context.Context, ref string) (any, error) {
-		if kind != "network" {
-			s, _, err := a.sandbox(ctx, ref)
-			if err == nil || kind == "sandbox" || !isNotFound(err) {
-				return s, err
-			}
-		}
-		n, err := a.network(ctx, ref)
-		switch {
-		case err == nil:
-			return a.networkInfo(ctx, n, verbose)
-		case kind == "":
-			return nil, fmt.Errorf("no sandbox of this node and no network %q: `swarmnet ps -a` and `swarmnet network ls` list them", ref)
-		}
-		return nil, err
-	}
-	complete := func(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		return append(a.sandboxNames(args, prefix, nil), a.networkRefs(args, prefix, nil)...), cobra.ShellCompDirectiveNoFileComp
-	}
-	cmd := inspectCmd(a, "NAME", "Show all fields of sandboxes of this node, and of networks", complete, get)
-	cmd.Long = `Show all fields of sandboxes of this node, including services' tasks, or of networks, as a JSON
-array.
-
-Like docker inspect, but with swarmnet's own fields. If a sandbox and a network have the same name,
-the sandbox is shown. --type chooses one of the two.`
-	cmd.Flags().StringVar(&kind, "type", "", "sandbox or network")
-	addVerbose(cmd, &verbose)
-	inner := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		switch kind {
-		case "", "sandbox", "network":
-			return inner(cmd, args)
-		}
-		return usagef("--type %q: sandbox or network is wanted", kind)
-	}
-	return cmd
 }

@@ -32,6 +32,7 @@ type lister[T, R any] struct {
 	filters                   map[string]filterFunc[T]
 	// values lists all values of filter keys that have few. hints lists some values of keys that have many.
 	values, hints map[string][]string
+	limit         *int // maximum number of rows; nil or 0: all
 	// notes returns lines to print below a table. It may be nil.
 	notes func([]T) []string
 	list  func(ctx context.Context, noTrunc bool) ([]T, error)
@@ -66,7 +67,7 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		}
 		var rows []R
 		for _, o := range objs {
-			if pass(o) {
+			if pass(o) && (l.limit == nil || *l.limit == 0 || len(rows) < *l.limit) {
 				rows = append(rows, l.row(o, noTrunc))
 			}
 		}
@@ -85,7 +86,7 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 			return err
 		}
 		for _, n := range l.notes(objs) {
-			fmt.Fprintln(a.stderr, n)
+			fmt.Fprintln(a.stderr, printable(n))
 		}
 		return nil
 	}}
@@ -192,9 +193,11 @@ func newPrinter[R any](format string, columns []column[R]) (func(io.Writer, []R)
 		return table[R](strings.Join(head, "\t"), strings.Join(cells, "\t"))
 	case strings.HasPrefix(format, "table "):
 		body := unescape(strings.TrimPrefix(format, "table "))
-		head := fieldInTemplate.ReplaceAllStringFunc(body, func(f string) string { return f })
-		head = regexp.MustCompile(`\{\{[^}]*\}\}`).ReplaceAllStringFunc(head, func(action string) string {
+		head := regexp.MustCompile(`\{\{[^}]*\}\}`).ReplaceAllStringFunc(body, func(action string) string {
 			f := strings.TrimPrefix(fieldInTemplate.FindString(action), ".")
+			if _, name, ok := strings.Cut(action, `.Label "`); ok {
+				f, _, _ = strings.Cut(name, `"`)
+			}
 			if h, ok := heading[f]; ok {
 				return h
 			}
@@ -209,9 +212,6 @@ func newPrinter[R any](format string, columns []column[R]) (func(io.Writer, []R)
 	return func(w io.Writer, rows []R) error { return eachRow(w, t, rows) }, nil
 }
 
-// unescape replaces \t and \n, because single quotes in a shell keep them. Docker does the same.
-func unescape(s string) string { return strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace(s) }
-
 func table[R any](head, body string) (func(io.Writer, []R) error, error) {
 	t, err := parseTemplate(body)
 	if err != nil {
@@ -220,11 +220,24 @@ func table[R any](head, body string) (func(io.Writer, []R) error, error) {
 	return func(w io.Writer, rows []R) error {
 		tw := tabwriter.NewWriter(w, 10, 1, 3, ' ', 0)
 		fmt.Fprintln(tw, head)
-		if err := eachRow(tw, t, rows); err != nil {
+		if err := eachRow(tw, t, printableRows(rows)); err != nil {
 			return err
 		}
 		return tw.Flush()
 	}, nil
+}
+
+// printableRows returns a copy of rows in which no text can break a table.
+func printableRows[R any](rows []R) []R {
+	rows = slices.Clone(rows)
+	for i := range rows {
+		for _, f := range reflect.ValueOf(&rows[i]).Elem().Fields() {
+			if f.Kind() == reflect.String && f.CanSet() {
+				f.SetString(printable(f.String()))
+			}
+		}
+	}
+	return rows
 }
 
 func eachRow[R any](w io.Writer, t *template.Template, rows []R) error {
@@ -235,25 +248,4 @@ func eachRow[R any](w io.Writer, t *template.Template, rows []R) error {
 		fmt.Fprintln(w)
 	}
 	return nil
-}
-
-func parseTemplate(text string) (*template.Template, error) {
-	t, err := template.New("format").Funcs(template.FuncMap{
-		"json":  func(v any) (string, error) { b, err := json.Marshal(v); return string(b), err },
-		"upper": strings.ToUpper, "println": fmt.Sprintln, "truncate": func(v string, n int) string { return string([]rune(v)[:min(max(n, 0), len([]rune(v)))]) }, "lower": strings.ToLower, "join": strings.Join, "split": strings.Split, "title": strings.ToTitle,
-	}).Parse(text)
-	if err != nil {
-		return nil, usagef("--format: %v", strings.TrimPrefix(err.Error(), "template: "))
-	}
-	return t, nil
-}
-
-func templateError(err error, row reflect.Type) error {
-	var fields []string
-	if row.Kind() == reflect.Struct {
-		for i := range row.NumField() {
-			fields = append(fields, "."+row.Field(i).Name)
-		}
-	}
-	return usagef("--format: %v; there are %s", strings.TrimPrefix(err.Error(), "template: "), strings.Join(fields, " "))
 }

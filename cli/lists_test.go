@@ -16,7 +16,8 @@ func TestEveryListHasItsForms(t *testing.T) {
 	s := newSession(t, someMember())
 	lists := 0
 	eachCommand(t, func(t *testing.T, cmd *cobra.Command) {
-		if cmd.Flags().Lookup("no-trunc") == nil || strings.HasPrefix(cmd.CommandPath(), "swarmnet lab") {
+		if cmd.Flags().Lookup("no-trunc") == nil || cmd.Name() == "logs" ||
+			strings.HasPrefix(cmd.CommandPath(), "swarmnet lab") {
 			return
 		}
 		lists++

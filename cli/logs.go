@@ -22,11 +22,11 @@ import (
 
 func (a *app) serviceLogsCmd() *cobra.Command {
 	var (
-		req        pb.ServiceLogsRequest
-		since      string
-		timestamps bool
+		req         pb.ServiceLogsRequest
+		since, tail string
+		style       logStyle
 	)
-	cmd := &cobra.Command{Use: "logs SERVICE", Short: "Show the output of a service's tasks", Args: exactly("SERVICE"), ValidArgsFunction: a.complete(1, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
+	cmd := &cobra.Command{Use: "logs SERVICE|TASK", Short: "Show the output of a service's tasks", Args: exactly("SERVICE|TASK"), ValidArgsFunction: a.complete(1, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
 		from, err := parse.Moment("since", since, a.now())
 		if err != nil {
 			return usageError{err}
@@ -34,24 +34,49 @@ func (a *app) serviceLogsCmd() *cobra.Command {
 		if !from.IsZero() {
 			req.Since = timestamppb.New(from)
 		}
-		req.Service = args[0]
-		err = a.clusterLogs(cmd.Context(), &req, timestamps)
+		if tail != "0" { // here 0 means all
+			if req.Tail, err = parse.Tail(tail); err != nil {
+				return usageError{err}
+			}
+		}
+		if req.Service, req.Task, err = a.serviceOrTask(cmd.Context(), args[0]); err != nil {
+			return err
+		}
+		err = a.clusterLogs(cmd.Context(), &req, style)
 		if status.Code(err) == codes.Unimplemented { // the manager has an older version
-			return a.nodeLogs(cmd.Context(), &req, timestamps)
+			return a.nodeLogs(cmd.Context(), &req, style)
 		}
 		return err
 	}}
 	fl := cmd.Flags()
 	fl.BoolVarP(&req.Follow, "follow", "f", false, "keep showing new output until interrupted")
-	fl.Uint32VarP(&req.Tail, "tail", "n", 0, "number of lines to show of each task, from the end; 0: all")
+	fl.StringVarP(&tail, "tail", "n", "all", "number of lines to show of each task, from the end; 0: all")
+	fl.BoolVar(&style.raw, "raw", false, "do not begin lines with the task and the node")
+	fl.BoolVar(&style.noTrunc, "no-trunc", false, "show the whole name of each task, with its id")
 	fl.StringVar(&since, "since", "", "show only output since a time (2006-01-02T15:04:05Z) or a duration ago (10m)")
-	fl.BoolVarP(&timestamps, "timestamps", "t", false, "show the time of each line")
+	fl.BoolVarP(&style.timestamps, "timestamps", "t", false, "show the time of each line")
 	a.mustCompleteFlag(cmd, "since", cobra.NoFileCompletions)
 	return cmd
 }
 
+// logStyle has the flags for the beginning of each line.
+type logStyle struct{ timestamps, raw, noTrunc bool }
+
+// serviceOrTask returns the id of the service that ref names. If ref names a task, it returns the ids of both.
+func (a *app) serviceOrTask(ctx context.Context, ref string) (service, task string, err error) {
+	s, _, err := a.service(ctx, ref)
+	if !isNotFound(err) {
+		return string(s.ID), "", err
+	}
+	t, err := a.task(ctx, ref)
+	if isNotFound(err) || err == nil && t.In() == "" {
+		err = fmt.Errorf("service or task %s does not exist: `swarmnet service ls` lists the services", ref)
+	}
+	return string(t.In()), string(t.ID), err
+}
+
 // clusterLogs shows the output of a service's tasks on all nodes.
-func (a *app) clusterLogs(ctx context.Context, req *pb.ServiceLogsRequest, timestamps bool) error {
+func (a *app) clusterLogs(ctx context.Context, req *pb.ServiceLogsRequest, style logStyle) error {
 	control, err := a.control(ctx)
 	if err != nil {
 		return err
@@ -65,7 +90,7 @@ func (a *app) clusterLogs(ctx context.Context, req *pb.ServiceLogsRequest, times
 	}()
 	err = (&client.Client{ControlClient: control}).Logs(ctx, req, func(l *pb.ServiceLogLine) error {
 		if l.GetError() != "" {
-			fmt.Fprintf(a.stderr, "The output of node %s is missing: %s\n", l.GetNodeName(), l.GetError())
+			fmt.Fprintf(a.stderr, "The output of node %s is missing: %s\n", printable(l.GetNodeName()), printable(l.GetError()))
 			return nil
 		}
 		t := tasks[l.GetTask()]
@@ -74,7 +99,7 @@ func (a *app) clusterLogs(ctx context.Context, req *pb.ServiceLogsRequest, times
 			if service, global := strings.CutSuffix(name, "."+l.GetNode()); global {
 				name = service + "." + swarmnet.ShortID(l.GetNode())
 			}
-			t = a.newTaskOutput(name, l.GetNodeName(), timestamps, &mu)
+			t = a.newTaskOutput(name, l.GetTaskName(), l.GetNodeName(), style, &mu)
 			tasks[l.GetTask()] = t
 		}
 		return t.sink(&pb.LogChunk{Data: l.GetData(), Stderr: l.GetStderr(), At: l.GetAt()})
@@ -86,7 +111,7 @@ func (a *app) clusterLogs(ctx context.Context, req *pb.ServiceLogsRequest, times
 }
 
 // nodeLogs shows the output of those tasks of a service that run on this node.
-func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, timestamps bool) error {
+func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, style logStyle) error {
 	info, err := a.info(ctx)
 	if err != nil {
 		return err
@@ -102,6 +127,9 @@ func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, timestam
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
 	for _, t := range tasks {
+		if req.GetTask() != "" && req.GetTask() != string(t.ID) {
+			continue
+		}
 		if string(t.Node) != info.GetNodeId() {
 			if t.Node != "" && !t.old {
 				fmt.Fprintf(a.stderr, "%s runs on %s: its output is shown there\n", t.shortName(), t.nodeName)
@@ -109,7 +137,7 @@ func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, timestam
 			continue
 		}
 		g.Go(func() error {
-			out := a.newTaskOutput(t.shortName(), t.nodeName, timestamps, &mu)
+			out := a.newTaskOutput(t.shortName(), t.Name(), t.nodeName, style, &mu)
 			defer out.flush()
 			return copyLogs(ctx, local, &pb.LogsRequest{Task: string(t.ID), Follow: req.GetFollow(), Tail: req.GetTail(), Since: req.GetSince()}, out.sink)
 		})
@@ -123,11 +151,17 @@ type taskOutput struct {
 	sink           func(*pb.LogChunk) error
 }
 
-func (a *app) newTaskOutput(task, node string, timestamps bool, mu *sync.Mutex) *taskOutput {
-	prefix := task + "@" + node + " | "
+func (a *app) newTaskOutput(task, wholeName, node string, style logStyle, mu *sync.Mutex) *taskOutput {
+	if style.noTrunc {
+		task = wholeName
+	}
+	prefix := printable(task+"@"+node) + " | "
+	if style.raw {
+		prefix = ""
+	}
 	t := &taskOutput{stdout: &prefixer{w: a.stdout, mu: mu, prefix: prefix}, stderr: &prefixer{w: a.stderr, mu: mu, prefix: prefix}}
 	t.sink = plainLines(t.stdout, t.stderr)
-	if timestamps {
+	if style.timestamps {
 		t.sink = stamped(t.sink)
 	}
 	return t

@@ -136,9 +136,11 @@ func (a *app) createNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id str
 func (a *app) networkLsCmd() *cobra.Command {
 	type row struct {
 		ID, Name, Driver, Scope, VNI, Subnets, IPv6, Internal, Labels, CreatedAt string
+		rowLabels
 	}
 	var (
 		note  error
+		names namePatterns
 		users bool // whether the used field is needed
 	)
 	cmd := lsCmd(a, lister[network, row]{
@@ -166,6 +168,7 @@ would remove.`,
 			}
 			r := row{ID: shortID(n.ID, noTrunc), Name: n.Spec.Name, Driver: n.Spec.Driver, Scope: n.scope(), Subnets: strings.Join(subnets, ","),
 				IPv6: fmt.Sprint(n.Spec.IPv6), Internal: fmt.Sprint(n.Spec.Internal), Labels: labelText(n.Spec.Labels), CreatedAt: n.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 MST")}
+			r.labels = n.Spec.Labels
 			if !n.VNI.Local() && n.VNI != 0 {
 				r.VNI = n.VNI.String()
 			}
@@ -173,7 +176,7 @@ would remove.`,
 		},
 		filters: map[string]filterFunc[network]{
 			"id":     func(n network, v string) bool { return strings.HasPrefix(string(n.ID), v) },
-			"name":   func(n network, v string) bool { return strings.Contains(n.Spec.Name, v) },
+			"name":   func(n network, v string) bool { return names[v].MatchString(n.Spec.Name) },
 			"driver": func(n network, v string) bool { return n.Spec.Driver == v },
 			"label":  func(n network, v string) bool { return hasLabel(n.Spec.Labels, v) },
 			"scope": func(n network, v string) bool {
@@ -191,6 +194,9 @@ would remove.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		filters, err := cmd.Flags().GetStringArray("filter")
 		if err != nil {
+			return err
+		}
+		if names, err = parseNamePatterns(filters); err != nil {
 			return err
 		}
 		users = slices.ContainsFunc(filters, func(f string) bool { return strings.HasPrefix(f, "dangling=") })
@@ -222,7 +228,8 @@ func labelText(m map[string]string) string {
 
 func (a *app) networkRmCmd() *cobra.Command {
 	return &cobra.Command{Use: "rm NETWORK…", Aliases: []string{"remove"}, Short: "Remove networks", Args: atLeast("NETWORK"), ValidArgsFunction: a.completeNetworks(userMade),
-		Long: `Remove networks that are not in use.
+		Long: `Remove networks that are not in use. If the last tasks on a network are being stopped, as after
+"service rm", wait for them for up to 30 seconds.
 
 Like docker network rm. A network that is in use or predefined is refused, and there is no --force.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -273,7 +280,11 @@ Like docker network prune. If there is no terminal for the confirmation, --force
 					return err
 				}
 			}
-			return a.prune(cmd.Context(), pass)
+			set, err := a.networkSet(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return a.prune(cmd.Context(), set, pass)
 		}}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
 	cmd.Flags().StringArrayVar(&filters, "filter", nil, "remove only matches of label=KEY[=VALUE] or label!=KEY[=VALUE]")
@@ -297,11 +308,7 @@ func (a *app) confirm(what string) error {
 	return nil
 }
 
-func (a *app) prune(ctx context.Context, pass func(network) bool) error {
-	set, err := a.networkSet(ctx)
-	if err != nil {
-		return err
-	}
+func (a *app) prune(ctx context.Context, set networkSet, pass func(network) bool) error {
 	if err := a.markUsed(ctx, set); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ type networkInfo struct {
 	Holders    []holder
 	Containers map[string]container
 	Warnings   []string
+	Peers      []peer
 }
 
 // sparse is a networkInfo without the details of -v. They are null in JSON, because an empty list would mean that
@@ -32,6 +33,13 @@ type sparse struct {
 	Services, Endpoints, Holders any
 	Containers                   map[string]container
 	Warnings                     []string
+	Peers                        any
+}
+
+// peer is a node with endpoints on a network.
+type peer struct {
+	Name string
+	IP   netip.Addr
 }
 
 type networkService struct {
@@ -63,11 +71,11 @@ func (a *app) networkInspectCmd() *cobra.Command {
 	})
 	cmd.Long = `Show all fields of networks of this node and of its cluster.
 
-Like docker network inspect, but with swarmnet's own fields:
+Like docker network inspect, with swarmnet's own fields beside docker's:
   - Containers has the sandboxes and tasks of this node that are on the network.
   - Holders has the owner of each allocated address.
   - Warnings names the nodes with a route to addresses of the network, and the cure.
-Services, Endpoints and Holders of a cluster's network are null without -v.`
+Services, Endpoints, Holders and Peers of a cluster's network are null without -v.`
 	addVerbose(cmd, &verbose)
 	return cmd
 }
@@ -102,7 +110,7 @@ func (a *app) networkInfo(ctx context.Context, n network, verbose bool) (any, er
 		info.Warnings = append(info.Warnings, c.String()+"; cure: "+c.Cure())
 	}
 	if !verbose {
-		return sparse{n.Network, n.scope(), nil, nil, nil, info.Containers, info.Warnings}, nil
+		return sparse{n.Network, n.scope(), nil, nil, nil, info.Containers, info.Warnings, nil}, nil
 	}
 	info.hold(n)
 	if err := a.clusterHolders(ctx, &info); err != nil {
@@ -180,6 +188,11 @@ func (a *app) clusterHolders(ctx context.Context, info *networkInfo) error {
 	ends, err := a.endpoints(ctx, string(info.ID))
 	if err != nil {
 		return err
+	}
+	for _, n := range nodes {
+		if info.Spec.Ingress || slices.ContainsFunc(ends, func(e swarmnet.Endpoint) bool { return e.Node == n.ID }) {
+			info.Peers = append(info.Peers, peer{n.Name(), n.Description.VTEP})
+		}
 	}
 	for _, e := range ends {
 		info.Endpoints = append(info.Endpoints, e)

@@ -125,9 +125,10 @@ func (s networkSet) find(ref string) (network, error) {
 		return network{}, fmt.Errorf("%q means %d networks (%s): give more of the id", ref, len(found), describe(found))
 	}
 	if s.clusterErr != nil {
-		return network{}, fmt.Errorf("this node has no network %q, and the cluster could not be asked: %s", ref, explain(s.clusterErr))
+		return network{}, status.Errorf(status.Code(s.clusterErr),
+			"this node has no network %q, and the cluster could not be asked: %s", ref, explain(s.clusterErr))
 	}
-	return network{}, fmt.Errorf("no network %q: `swarmnet network ls` lists them", ref)
+	return network{}, status.Errorf(codes.NotFound, "no network %q: `swarmnet network ls` lists them", ref)
 }
 
 func describe(nets []network) string {

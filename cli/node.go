@@ -79,24 +79,21 @@ func (a *app) nodes(ctx context.Context) ([]nodeInfo, error) {
 }
 
 type nodeRow struct {
-	ID, Hostname, Status, Availability, ManagerStatus, Version string
-	Self                                                       bool
+	ID, Hostname, Status, Availability, ManagerStatus, Version, EngineVersion string
+	Self                                                                      bool
 }
 
 func (a *app) nodeLsCmd() *cobra.Command {
 	type row = nodeRow
 	return lsCmd(a, lister[nodeInfo, row]{
 		short:   "List the nodes",
-		columns: []column[row]{{"ID", "ID"}, {"HOSTNAME", "Hostname"}, {"STATUS", "Status"}, {"AVAILABILITY", "Availability"}, {"MANAGER STATUS", "ManagerStatus"}, {"VERSION", "Version"}},
-		quiet:   func(r row) string { return r.id() },
+		columns: []column[row]{{"ID", "MarkedID"}, {"HOSTNAME", "Hostname"}, {"STATUS", "Status"}, {"AVAILABILITY", "Availability"}, {"MANAGER STATUS", "ManagerStatus"}, {"VERSION", "Version"}},
+		quiet:   func(r row) string { return r.ID },
 		list:    func(ctx context.Context, _ bool) ([]nodeInfo, error) { return a.nodesWithWarning(ctx) },
 		row: func(n nodeInfo, noTrunc bool) row {
-			r := row{ID: shortID(n.ID, noTrunc), Hostname: n.Name(), Status: title(n.Status.State.String()), Availability: title(n.Spec.Availability.String()),
-				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.self}
-			if n.self {
-				r.ID += " *"
-			}
-			return r
+			return row{ID: shortID(n.ID, noTrunc), Hostname: n.Name(), Status: title(n.Status.State.String()), Availability: title(n.Spec.Availability.String()),
+				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.self,
+				EngineVersion: n.Description.Version}
 		},
 		filters: map[string]filterFunc[nodeInfo]{
 			"id":           func(n nodeInfo, v string) bool { return strings.HasPrefix(string(n.ID), v) },
@@ -109,32 +106,40 @@ func (a *app) nodeLsCmd() *cobra.Command {
 	})
 }
 
-func (r nodeRow) id() string { return strings.TrimSuffix(r.ID, " *") }
+// MarkedID returns the id for the default table, with a star for the node that answers.
+func (r nodeRow) MarkedID() string {
+	if r.Self {
+		return r.ID + " *"
+	}
+	return r.ID
+}
 
 func (a *app) nodeInspectCmd() *cobra.Command {
-	return inspectCmd(a, "NODE", "Show all fields of nodes", a.complete(0, nodeNames), func(ctx context.Context, ref string) (any, error) {
-		control, err := a.control(ctx)
-		if err != nil {
-			return nil, err
+	return inspectCmd(a, "NODE", "Show all fields of nodes", a.complete(0, nodeNames), a.inspectNode)
+}
+
+func (a *app) inspectNode(ctx context.Context, ref string) (any, error) {
+	control, err := a.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if ref, err = a.selfRef(ctx, ref); err != nil {
+		return nil, err
+	}
+	m, err := control.GetNode(ctx, &pb.ObjectRef{Ref: ref})
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := a.nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		if string(n.ID) == m.GetId() {
+			return n, nil
 		}
-		if ref, err = a.selfRef(ctx, ref); err != nil {
-			return nil, err
-		}
-		m, err := control.GetNode(ctx, &pb.ObjectRef{Ref: ref})
-		if err != nil {
-			return nil, err
-		}
-		nodes, err := a.nodes(ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, n := range nodes {
-			if string(n.ID) == m.GetId() {
-				return n, nil
-			}
-		}
-		return wire.NodeFromProto(m)
-	})
+	}
+	return wire.NodeFromProto(m)
 }
 
 // selfRef replaces "self" by the id of the node whose daemon answers, as docker does.

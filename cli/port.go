@@ -137,7 +137,7 @@ func publishedText(s swarmnet.Sandbox) []string {
 		for _, at := range published(s, p) {
 			host, _, _ := net.SplitHostPort(at) //nolint:errcheck // published returned a valid address
 			i := slices.IndexFunc(runs, func(r run) bool {
-				return r.addr == host && r.to.Protocol == p.Protocol && r.to.Published+1 == p.Published && r.to.Target+1 == p.Target
+				return r.addr == host && follows(r.to, p)
 			})
 			if i >= 0 {
 				runs[i].to = p
@@ -151,6 +151,12 @@ func publishedText(s swarmnet.Sandbox) []string {
 		out = append(out, fmt.Sprintf("%s->%s/%s", net.JoinHostPort(r.addr, span(r.from.Published, r.to.Published)), span(r.from.Target, r.to.Target), r.from.Protocol))
 	}
 	return out
+}
+
+// follows reports whether next continues a range of ports that ends with p.
+func follows(p, next swarmnet.PortSpec) bool {
+	return p.Protocol == next.Protocol && p.Mode == next.Mode && p.Published != 0 &&
+		int(p.Published)+1 == int(next.Published) && p.Target+1 == next.Target
 }
 
 func span(from, to uint16) string {

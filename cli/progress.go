@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -19,11 +20,23 @@ import (
 // waitFlags are the flags of commands that wait until a service has converged.
 type waitFlags struct {
 	detach, quiet bool
+	verify        time.Duration
 }
 
 func (w *waitFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&w.detach, "detach", "d", false, "do not wait for the tasks")
 	cmd.Flags().BoolVarP(&w.quiet, "quiet", "q", false, "show no progress")
+	cmd.Flags().DurationVar(&w.verify, "verify", defaultVerify,
+		"time for which new tasks must keep running until the command succeeds ("+verifyEnv+")")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if w.verify < 0 {
+			return usagef("--verify %v: a duration from 0 is wanted", w.verify)
+		}
+		if !cmd.Flags().Changed("verify") {
+			w.verify, err = envDuration(verifyEnv, defaultVerify)
+		}
+		return err
+	}
 }
 
 // pollPeriod is the interval between two checks for convergence. Each check reads one service.
@@ -44,6 +57,19 @@ func (a *app) wait(ctx context.Context, w waitFlags, changed *pb.Service) error 
 		out = io.Discard
 	}
 	p := progress{w: out, live: isTerminal(out)}
+	err := a.converge(ctx, &p, &verifier{period: w.verify, since: changed.GetMeta().GetUpdated()}, changed)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		p.end("interrupted: the service goes on converging in the background")
+		return exitError{fmt.Errorf("interrupted while waiting for the service: it goes on converging"), 130}
+	case err != nil && p.live && p.last != "":
+		p.end(p.last)
+	}
+	return err
+}
+
+// converge is the loop of wait.
+func (a *app) converge(ctx context.Context, p *progress, v *verifier, changed *pb.Service) error {
 	hope := patience{best: -1, told: map[string]bool{}}
 	tick := time.NewTicker(pollPeriod)
 	defer tick.Stop()
@@ -60,11 +86,21 @@ func (a *app) wait(ctx context.Context, w waitFlags, changed *pb.Service) error 
 		switch {
 		case s.Status.Converged:
 			p.show(state.String())
+			stable, err := a.verify(ctx, v, s.Service, p)
+			if err != nil {
+				return err
+			}
+			if !stable {
+				running = time.Time{}
+				continue
+			}
 			p.end("service converged")
 			for _, note := range state.nodeProblems(true) {
-				fmt.Fprintln(a.stderr, "note: "+note)
+				fmt.Fprintln(a.stderr, "note: "+printable(note))
 			}
 			return nil
+		case state.failedForGood():
+			return notRunningError(s.Service, state.trouble())
 		case !state.awaitsNodes():
 			running = time.Time{}
 		case running.IsZero():
@@ -80,7 +116,7 @@ func (a *app) wait(ctx context.Context, w waitFlags, changed *pb.Service) error 
 		lines, enough := hope.step(state, time.Now())
 		switch {
 		case p.live:
-			p.show(state.String())
+			p.show(cmp.Or(hope.stalled(state, time.Now()), state.String()))
 		case enough:
 			return fmt.Errorf("service %s does not converge: %s: `swarmnet service ps %s` tells more; it goes on trying", s.Spec.Name, state, s.Spec.Name)
 		default:
@@ -91,8 +127,7 @@ func (a *app) wait(ctx context.Context, w waitFlags, changed *pb.Service) error 
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			p.end("interrupted: the service goes on converging in the background")
-			return exitError{fmt.Errorf("interrupted while waiting for the service: it goes on converging"), 130}
+			return ctx.Err()
 		}
 	}
 }
@@ -140,6 +175,14 @@ func (c convergence) ended() bool {
 	return slices.ContainsFunc(c.Status.Problems, func(p swarmnet.ServiceProblem) bool { return p.Task != "" && p.TaskState.Terminal() })
 }
 
+// failedForGood reports whether a task has failed that neither a restart nor an update will replace.
+func (c convergence) failedForGood() bool {
+	return c.Spec.Task.Restart.Condition == swarmnet.RestartNone && c.Update.State == swarmnet.UpdateNone &&
+		slices.ContainsFunc(c.Status.Problems, func(p swarmnet.ServiceProblem) bool {
+			return p.TaskState == swarmnet.TaskFailed || p.TaskState == swarmnet.TaskRejected
+		})
+}
+
 // nodeProblems returns the problems of nodes, each with the names of all its nodes.
 func (c convergence) nodeProblems(failed bool) (out []string) {
 	nodes := map[string][]string{}
@@ -175,7 +218,23 @@ func (p *patience) step(c convergence, now time.Time) (lines []string, enough bo
 		p.told[why] = true
 		lines = append(lines, c.String())
 	}
+	if line := p.stalled(c, now); line != "" && !p.told[line] {
+		p.told[line] = true
+		lines = append(lines, line)
+	}
 	return lines, c.ended() && now.Sub(p.since) >= max(leastPatience, c.Spec.Update.Monitor)
+}
+
+// stalled returns a line with the cause if the service has made no progress for a while, although no task has failed.
+func (p *patience) stalled(c convergence, now time.Time) string {
+	if now.Sub(p.since) < defaultNotice || c.trouble() != "" || len(c.Status.Problems) == 0 {
+		return ""
+	}
+	first := c.Status.Problems[0]
+	if first.NodeName != "" {
+		return fmt.Sprintf("%s: %s (%s)", c, first.Reason, first.NodeName)
+	}
+	return fmt.Sprintf("%s: %s", c, first.Reason)
 }
 
 // stopped returns an error if the update to a version of the spec was paused, or rolled back since.
@@ -205,7 +264,7 @@ type progress struct {
 }
 
 func (p *progress) show(s string) {
-	if s == p.last {
+	if s = printable(s); s == p.last {
 		return
 	}
 	p.last = s
@@ -217,6 +276,7 @@ func (p *progress) show(s string) {
 }
 
 func (p *progress) end(s string) {
+	s, p.last = printable(s), ""
 	if p.live {
 		fmt.Fprintf(p.w, "\r\033[K%s\n", s)
 		return

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/dockerview"
 )
 
 // listed is a sandbox with the names of its networks, and with a problem of its shared network stack.
@@ -21,12 +22,14 @@ type listed struct {
 }
 
 type psRow struct {
-	ID, Names, Command, CreatedAt, RunningFor, Status, State, Ports, Networks, Labels, Service string
+	ID, Names, Command, CreatedAt, RunningFor, Status, State, Ports, Networks, Labels, Service, Image string
+	rowLabels
 }
 
 func (a *app) psCmd() *cobra.Command {
 	var all, latest bool
 	var last int
+	var f psFilters
 	cmd := lsCmd(a, lister[listed, psRow]{
 		use: "ps", short: "List the sandboxes of this node, including services' tasks",
 		long: `List the sandboxes of this node.
@@ -36,7 +39,7 @@ Like docker ps, with these differences:
   - The tasks of services are listed, too, with the labels swarmnet.service=NAME and
     swarmnet.task=ID. For example, "swarmnet ps -q --filter label=swarmnet.service=web" lists the
     tasks of web.
-  - The name filter matches a part of a name, not a regular expression.`,
+  - The ancestor filter takes a program, by its path or its file name.`,
 		example: "  swarmnet ps -a --filter status=exited\n  swarmnet ps --filter network=mynet --format '{{.Names}}: {{.Ports}}'",
 		columns: []column[psRow]{{"SANDBOX ID", "ID"}, {"COMMAND", "Command"}, {"CREATED", "RunningFor"}, {"STATUS", "Status"}, {"PORTS", "Ports"}, {"NETWORKS", "Networks"}, {"NAMES", "Names"}},
 		quiet:   func(r psRow) string { return r.ID },
@@ -45,29 +48,16 @@ Like docker ps, with these differences:
 			switch {
 			case err != nil:
 				return nil, err
-			case latest:
-				last = 1
 			case !all && last == 0:
 				out = slices.DeleteFunc(out, func(l listed) bool { return notRunning(l.sandboxInfo) })
 			}
-			if last > 0 && len(out) > last {
-				out = out[:last]
-			}
 			return out, nil
 		},
-		row: func(l listed, noTrunc bool) psRow { return l.row(a.now(), noTrunc) },
-		filters: map[string]filterFunc[listed]{
-			"id":      func(l listed, v string) bool { return strings.HasPrefix(string(l.ID), v) },
-			"name":    func(l listed, v string) bool { return strings.Contains(l.Spec.Name, v) },
-			"label":   func(l listed, v string) bool { return hasLabel(l.Spec.Task.Labels, v) },
-			"status":  func(l listed, v string) bool { return l.State.String() == v },
-			"network": listed.onNetwork,
-			"publish": func(l listed, v string) bool { return l.publishes(v) },
-			"exited": func(l listed, v string) bool {
-				return l.State == swarmnet.SandboxExited && strconv.Itoa(l.Status.ExitCode) == v
-			},
+		row:     func(l listed, noTrunc bool) psRow { return l.row(a.now(), noTrunc) },
+		filters: f.funcs(), limit: &last,
+		values: map[string][]string{
+			"status": states(), "health": {"none", "starting", "healthy", "unhealthy"}, "is-task": {"true", "false"},
 		},
-		values: map[string][]string{"status": states()},
 	})
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show stopped sandboxes")
 	cmd.Flags().BoolVarP(&latest, "latest", "l", false, "show only the newest sandbox, running or stopped")
@@ -82,16 +72,13 @@ Like docker ps, with these differences:
 		if last < 0 {
 			return usagef("--last %d: a number from 1 is wanted", last)
 		}
-		for _, f := range filters {
-			if strings.HasPrefix(f, "status=") || strings.HasPrefix(f, "exited=") {
-				all = true // like docker, a filter for a state includes stopped sandboxes
-			}
-			if v, ok := cutKey(f, "exited"); ok {
-				if _, err := strconv.ParseUint(v, 10, 8); err != nil {
-					return usagef("--filter %q: an exit status from 0 to 255 is wanted", f)
-				}
-			}
+		if latest {
+			last = 1
 		}
+		if err := f.parse(cmd.Context(), a, filters); err != nil {
+			return err
+		}
+		all = all || f.stopped
 		return inner(cmd, args)
 	}
 	return cmd
@@ -175,27 +162,13 @@ func troubleOf(s sandboxInfo, byID map[swarmnet.TaskID]sandboxInfo) string {
 	return ""
 }
 
-func (l listed) onNetwork(v string) bool {
-	if slices.Contains(l.networks, v) {
-		return true
-	}
-	return slices.ContainsFunc(l.Endpoints, func(e swarmnet.Endpoint) bool { return v != "" && strings.HasPrefix(string(e.Network), v) })
-}
-
-// publishes reports whether the sandbox publishes the host port PORT[/PROTO].
-func (l listed) publishes(v string) bool {
-	number, proto, hasProto := strings.Cut(v, "/")
-	return slices.ContainsFunc(l.Ports, func(p swarmnet.PortSpec) bool {
-		return strconv.Itoa(int(p.Published)) == number && (!hasProto && p.Protocol == swarmnet.TCP || p.Protocol.String() == proto)
-	})
-}
-
 func (l listed) row(now time.Time, noTrunc bool) psRow {
 	return psRow{
 		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name, Command: truncate(strconv.Quote(strings.Join(l.Spec.Task.Command, " ")), 20, noTrunc),
 		CreatedAt: l.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 -0700 MST"), RunningFor: ago(l.Meta.CreatedAt, now),
 		Status: l.status(now), State: l.State.String(), Ports: strings.Join(publishedText(l.Sandbox), ", "),
 		Networks: strings.Join(l.networks, ","), Labels: labelText(l.Spec.Task.Labels), Service: l.Service,
+		Image: dockerview.Image(l.Spec.Task), rowLabels: rowLabels{l.Spec.Task.Labels},
 	}
 }
 
@@ -206,6 +179,12 @@ func (l listed) status(now time.Time) string {
 		up := "Up"
 		if d := strings.TrimSuffix(ago(l.Started, now), " ago"); d != "" {
 			up += " " + strings.ToLower(d)
+		}
+		switch h := l.Status.Health; h {
+		case swarmnet.HealthStarting:
+			up += " (health: starting)"
+		case swarmnet.Healthy, swarmnet.Unhealthy:
+			up += " (" + h.String() + ")"
 		}
 		if l.trouble != "" {
 			up += " (" + l.trouble + ")"

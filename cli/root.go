@@ -70,12 +70,17 @@ func (a *app) root() *cobra.Command {
 	}
 	root.PersistentFlags().StringVarP(&a.host, "host", "H", defaultHost, "daemon to connect to: unix:///PATH, or HOST:PORT of managers, separated by commas (SWARMNET_HOST)")
 	root.PersistentFlags().StringVar(&a.certPath, "cert-path", os.Getenv("SWARMNET_CERT_PATH"), "directory with the admin certificate for --host HOST:PORT (SWARMNET_CERT_PATH)")
-	root.AddCommand(a.runCmd(), a.psCmd(), a.execCmd(), a.logsCmd(), a.portCmd(), a.stopCmd(), a.startCmd(), a.restartCmd(), a.killCmd(),
-		a.attachCmd(), a.topCmd(), a.renameCmd(), a.rmCmd(), a.pruneCmd(), a.waitCmd(), a.inspectAnyCmd())
+	root.AddCommand(a.sandboxCmds()...)
+	root.AddCommand(a.inspectAnyCmd(""), a.clusterInfoCmd(), a.containerCmd(), a.systemCmd())
 	root.AddCommand(a.clusterCmd(), a.nodeCmd(), a.networkCmd(), a.serviceCmd(), a.eventsCmd(), a.versionCmd(), a.doctorCmd(), a.diffCmd(), a.traceCmd(),
 		a.daemonCmd(), a.dashboardCmd(), a.whoamiCmd(), a.probeCmd(), a.labCmd())
 	a.finish(root)
 	return root
+}
+
+func (a *app) sandboxCmds() []*cobra.Command {
+	return []*cobra.Command{a.runCmd(), a.psCmd(), a.execCmd(), a.logsCmd(), a.portCmd(), a.stopCmd(), a.startCmd(),
+		a.restartCmd(), a.killCmd(), a.attachCmd(), a.topCmd(), a.renameCmd(), a.rmCmd(), a.pruneCmd(), a.waitCmd()}
 }
 
 // group configures a command that only has subcommands. Without arguments it prints its help. An unknown subcommand
@@ -87,7 +92,7 @@ func group(cmd *cobra.Command) *cobra.Command {
 			return cmd.Help()
 		}
 		hint := ""
-		if elsewhere, ok := dockerWords[args[0]]; ok && !cmd.HasParent() {
+		if elsewhere, ok := dockerWords[args[0]]; ok && (!cmd.HasParent() || cmd.Name() == "container") {
 			hint = ": " + elsewhere
 		} else if s := cmd.SuggestionsFor(args[0]); len(s) > 0 {
 			slices.SortStableFunc(s, func(a, b string) int { return editDistance(args[0], a) - editDistance(args[0], b) })
@@ -104,20 +109,16 @@ func group(cmd *cobra.Command) *cobra.Command {
 
 // dockerWords has hints for docker commands that have another name here, or no equivalent.
 var dockerWords = map[string]string{
-	"container": "the commands of sandboxes have no noun, as in `swarmnet run`, `swarmnet ps` and `swarmnet prune`",
-	"swarm":     "that is `swarmnet cluster`",
-	"system":    "see `swarmnet prune`, `swarmnet network prune`, `swarmnet events` and `swarmnet cluster info`",
-	"info":      "see `swarmnet cluster info` and `swarmnet version`",
-	"create":    "sandboxes are made and started by `swarmnet run`; networks and services by `swarmnet network create` and `swarmnet service create`",
-	"image":     "there are no images: a sandbox runs a program of this host",
-	"images":    "there are no images: a sandbox runs a program of this host",
-	"pull":      "there are no images: a sandbox runs a program of this host",
-	"build":     "there are no images: a sandbox runs a program of this host",
-	"volume":    "there are no volumes: a sandbox sees the files of this host",
-	"cp":        "a sandbox sees the files of this host: use cp",
-	"pause":     "use `swarmnet kill -s STOP`",
-	"unpause":   "use `swarmnet kill -s CONT`",
-	"stack":     "there are no stacks: see `swarmnet service create`",
+	"create":  "sandboxes are made and started by `swarmnet run`; networks and services by `swarmnet network create` and `swarmnet service create`",
+	"image":   "there are no images: a sandbox runs a program of this host",
+	"images":  "there are no images: a sandbox runs a program of this host",
+	"pull":    "there are no images: a sandbox runs a program of this host",
+	"build":   "there are no images: a sandbox runs a program of this host",
+	"volume":  "there are no volumes: a sandbox sees the files of this host",
+	"cp":      "a sandbox sees the files of this host: use cp",
+	"pause":   "use `swarmnet kill -s STOP`",
+	"unpause": "use `swarmnet kill -s CONT`",
+	"stack":   "there are no stacks: see `swarmnet service create`",
 }
 
 func prefixed(name, prefix string) int {
@@ -159,7 +160,7 @@ func report(stderr io.Writer, err error) int {
 	case errors.As(err, &st):
 		return int(st)
 	}
-	fmt.Fprintf(stderr, "Error: %s\n", strings.ReplaceAll(strings.TrimSpace(explain(err)), "\n", "; "))
+	fmt.Fprintf(stderr, "Error: %s\n", printable(strings.ReplaceAll(strings.TrimSpace(explain(err)), "\n", "; ")))
 	switch {
 	case errors.As(err, &exit):
 		return exit.code

@@ -65,6 +65,7 @@ Docker's older names --net, --net-alias and --dns-opt stand for --network, --net
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
 	f.add(cmd)
 	ownUsage(cmd)
+	helpByBareH(cmd)
 	a.mustCompleteFlag(cmd, "network", a.completeRunNetwork)
 	return cmd
 }
@@ -91,7 +92,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.StringArrayVar(&f.DNSSearch, "dns-search", nil, "search domain; repeatable")
 	fl.StringArrayVar(&f.DNSOptions, "dns-option", nil, "resolver option, as in resolv.conf; repeatable")
 	fl.StringArrayVar(&f.Hosts, "add-host", nil, "NAME:ADDRESS for the hosts file; repeatable")
-	fl.StringVar(&f.Hostname, "hostname", "", "hostname inside")
+	fl.StringVarP(&f.Hostname, "hostname", "h", "", "hostname inside")
 	fl.StringArrayVarP(&f.Env, "env", "e", nil, "KEY=VALUE, or KEY to pass on its value from this environment; repeatable")
 	fl.StringArrayVar(&f.envFiles, "env-file", nil, "file with a KEY=VALUE or KEY on each line; --env takes precedence; repeatable")
 	fl.StringArrayVarP(&f.Labels, "label", "l", nil, "KEY=VALUE, or "+serviceLabel+"=SERVICE to join an external service on its network; repeatable")
@@ -258,6 +259,18 @@ func ownUsage(cmd *cobra.Command) {
 	args := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, given []string) error { return ownFailures(args(cmd, given)) }
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return ownFailures(flagError(cmd, err)) })
+}
+
+// helpByBareH frees -h for a flag with a value. Without the value, -h still shows the help.
+func helpByBareH(cmd *cobra.Command) {
+	cmd.Flags().Bool("help", false, "help for "+cmd.Name())
+	inner := cmd.FlagErrorFunc()
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if bare, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && bare.GetSpecifiedName() == "h" {
+			return pflag.ErrHelp
+		}
+		return inner(cmd, err)
+	})
 }
 
 // completeCommand leaves the completion of the command and its arguments to the shell.

@@ -3,12 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -73,9 +74,9 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 
 func (a *app) serviceLsCmd() *cobra.Command {
 	type row struct {
-		ID, Name, Mode, Replicas, Command, Ports    string
-		Converged                                   bool
-		Running, Desired, Updated, Nodes, Answering uint32
+		ID, Name, Mode, Replicas, Command, Ports, Image string
+		Converged                                       bool
+		Running, Desired, Updated, Nodes, Answering     uint32
 	}
 	return lsCmd(a, lister[serviceInfo, row]{
 		short: "List services",
@@ -87,6 +88,7 @@ func (a *app) serviceLsCmd() *cobra.Command {
 			n := s.Status
 			r := row{ID: shortID(s.ID, noTrunc), Name: s.Spec.Name, Mode: s.Spec.Mode.String(), Replicas: fmt.Sprintf("%d/%d", n.Running, n.Desired),
 				Command: truncate(strings.Join(s.Spec.Task.Command, " "), 30, noTrunc), Ports: portText(s.Service),
+				Image:     dockerview.Image(s.Spec.Task),
 				Converged: n.Converged, Running: n.Running, Desired: n.Desired, Updated: n.Updated, Nodes: n.Nodes, Answering: n.Answering}
 			if s.Spec.Mode == swarmnet.External { // an external service has no wanted number of tasks
 				r.Replicas = fmt.Sprintf("%d/-", n.Running)
@@ -105,31 +107,44 @@ func (a *app) serviceLsCmd() *cobra.Command {
 	})
 }
 
-// portText returns ports in docker's form, such as "*:8080->80/tcp".
+// portText returns ports in docker's form, such as "*:8080->80/tcp". Adjacent ports are joined to ranges.
 func portText(s swarmnet.Service) string {
 	ports := s.Ports
 	if len(ports) == 0 {
 		ports = s.Spec.Ports
 	}
-	out := make([]string, len(ports))
-	for i, p := range ports {
-		published := strconv.Itoa(int(p.Published))
-		if p.Published == 0 {
+	type run struct{ from, to swarmnet.PortSpec }
+	var runs []run
+	for _, p := range ports {
+		i := slices.IndexFunc(runs, func(r run) bool { return follows(r.to, p) })
+		if i >= 0 {
+			runs[i].to = p
+		} else {
+			runs = append(runs, run{p, p})
+		}
+	}
+	out := make([]string, len(runs))
+	for i, r := range runs {
+		published := span(r.from.Published, r.to.Published)
+		if r.from.Published == 0 {
 			published = "…"
 		}
-		out[i] = fmt.Sprintf("*:%s->%d/%s", published, p.Target, p.Protocol)
-		if p.Mode == swarmnet.PublishHost {
-			out[i] = fmt.Sprintf("%s->%d/%s (host)", published, p.Target, p.Protocol)
+		text := fmt.Sprintf("%s->%s/%s", published, span(r.from.Target, r.to.Target), r.from.Protocol)
+		out[i] = "*:" + text
+		if r.from.Mode == swarmnet.PublishHost {
+			out[i] = text + " (host)"
 		}
 	}
 	return strings.Join(out, ", ")
 }
 
 func (a *app) serviceInspectCmd() *cobra.Command {
-	return inspectCmd(a, "SERVICE", "Show all fields of services", a.complete(0, serviceNames), func(ctx context.Context, ref string) (any, error) {
-		s, _, err := a.service(ctx, ref)
-		return s, err
-	})
+	return inspectCmd(a, "SERVICE", "Show all fields of services", a.complete(0, serviceNames), a.inspectService)
+}
+
+func (a *app) inspectService(ctx context.Context, ref string) (any, error) {
+	s, _, err := a.service(ctx, ref)
+	return s, err
 }
 
 // changeService reads a service's spec, changes it and writes the changed fields back. The write fails if the spec has

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -110,7 +111,7 @@ func (t taskInfo) shortName() string {
 	return name + "." + swarmnet.ShortID(t.Node)
 }
 
-type taskRow struct{ ID, Name, Node, DesiredState, CurrentState, Error, Ports string }
+type taskRow struct{ ID, Name, Node, DesiredState, CurrentState, Error, Ports, Image string }
 
 // tasksCmd returns the command `service ps` or `node ps`.
 func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args []string) ([]taskSource, error)) *cobra.Command {
@@ -146,6 +147,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 func (t taskInfo) row(noTrunc bool) taskRow {
 	r := taskRow{ID: shortID(t.ID, noTrunc), Name: t.shortName(), Node: t.nodeName, DesiredState: title(t.Desired.String()),
 		CurrentState: strings.TrimSpace(title(t.Status.State.String()) + " " + ago(t.Status.At, time.Now())), Error: truncate(t.Status.Err, 40, noTrunc)}
+	r.Image = dockerview.Image(t.Spec)
 	if noTrunc {
 		r.Name = t.Name()
 	}

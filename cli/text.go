@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -89,4 +90,18 @@ func truncate(s string, n int, whole bool) string {
 		return string(r[:n-1]) + "…"
 	}
 	return s
+}
+
+// printable replaces control characters by escapes such as \n and \x1b. So a text stays within its line and column, and
+// cannot command a terminal. Invalid UTF-8 becomes U+FFFD.
+func printable(s string) string {
+	var b strings.Builder
+	for _, r := range s {
+		if unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
 }

@@ -66,9 +66,9 @@ func writeStep(w io.Writer, format string, s traceStep) error {
 	if format == "json" {
 		return json.NewEncoder(w).Encode(s)
 	}
-	if _, err := fmt.Fprintf(w, "%-9s %-7s %s\n", s.Step, s.Verdict, s.Found); err != nil || s.Why == "" {
+	if _, err := fmt.Fprintf(w, "%-9s %-7s %s\n", s.Step, s.Verdict, printable(s.Found)); err != nil || s.Why == "" {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "%18swhy: %s\n", "", s.Why)
+	_, err := fmt.Fprintf(w, "%18swhy: %s\n", "", printable(s.Why))
 	return err
 }

@@ -19,7 +19,11 @@ type Field struct {
 }
 
 // Value is a scalar (string, bool, integer, float64, nil), a list, or an object, whose fields keep their order.
-type Value struct{ v any }
+type Value struct {
+	v      any
+	labels bool    // it is a map of texts, in which an absent key stands for ""
+	detail []Field // fields that a text has in templates, see With
+}
 
 // Any returns the scalar, a []Value, or a []Field.
 func (v Value) Any() any { return v.v }
@@ -48,23 +52,25 @@ func (v Value) Empty() bool {
 	return false
 }
 
-// Plain returns the value as maps, slices and scalars, for templates.
-func (v Value) Plain() any {
-	switch x := v.v.(type) {
-	case []Value:
-		out := make([]any, len(x))
-		for i, e := range x {
-			out[i] = e.Plain()
-		}
-		return out
-	case []Field:
-		out := make(map[string]any, len(x))
-		for _, f := range x {
-			out[f.Name] = f.Value.Plain()
-		}
-		return out
+// With returns an object with the fields of extra added, at every depth. No value of v changes. If v has a text where
+// extra has an object, only templates find the fields of that object.
+func (v Value) With(extra Value) Value {
+	added, _ := extra.v.([]Field)
+	own, ok := v.v.([]Field)
+	if !ok {
+		v.detail = added
+		return v
 	}
-	return v.v
+	own = slices.Clone(own)
+	for _, f := range added {
+		if i := slices.IndexFunc(own, func(o Field) bool { return o.Name == f.Name }); i >= 0 {
+			own[i].Value = own[i].Value.With(f.Value)
+		} else {
+			own = append(own, f)
+		}
+	}
+	v.v = own
+	return v
 }
 
 // MarshalJSON writes the fields in their order.
@@ -107,18 +113,18 @@ func of(v reflect.Value) Value {
 		if x.IsZero() {
 			return Value{}
 		}
-		return Value{x.UTC().Format(time.RFC3339Nano)}
+		return Value{v: x.UTC().Format(time.RFC3339Nano)}
 	case time.Duration:
-		return Value{x.String()}
+		return Value{v: x.String()}
 	case Value:
 		return x
 	case []byte:
-		return Value{base64.StdEncoding.EncodeToString(x)} // like encoding/json
+		return Value{v: base64.StdEncoding.EncodeToString(x)} // like encoding/json
 	case interface{ IsValid() bool }: // types of netip
 		if !x.IsValid() {
-			return Value{""}
+			return Value{v: ""}
 		}
-		return Value{fmt.Sprint(x)}
+		return Value{v: fmt.Sprint(x)}
 	}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -127,34 +133,34 @@ func of(v reflect.Value) Value {
 		}
 		return of(v.Elem())
 	case reflect.Struct:
-		return Value{fields(v)}
+		return Value{v: fields(v)}
 	case reflect.Map:
-		return Value{entries(v)}
+		return Value{v: entries(v), labels: v.Type().Elem().Kind() == reflect.String}
 	case reflect.Slice:
 		out := make([]Value, v.Len())
 		for i := range out {
 			out[i] = of(v.Index(i))
 		}
-		return Value{out}
+		return Value{v: out}
 	case reflect.Array: // a MAC address
 		if v.IsZero() { // no address
-			return Value{""}
+			return Value{v: ""}
 		}
-		return Value{fmt.Sprint(v.Interface())}
+		return Value{v: fmt.Sprint(v.Interface())}
 	case reflect.Uint8: // an enumeration
-		return Value{fmt.Sprint(v.Interface())}
+		return Value{v: fmt.Sprint(v.Interface())}
 	case reflect.String:
-		return Value{v.String()}
+		return Value{v: v.String()}
 	case reflect.Bool:
-		return Value{v.Bool()}
+		return Value{v: v.Bool()}
 	case reflect.Float32, reflect.Float64:
-		return Value{v.Float()}
+		return Value{v: v.Float()}
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		return Value{v.Int()}
+		return Value{v: v.Int()}
 	case reflect.Uint, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return Value{v.Uint()}
+		return Value{v: v.Uint()}
 	}
-	return Value{fmt.Sprint(v.Interface())}
+	return Value{v: fmt.Sprint(v.Interface())}
 }
 
 func fields(v reflect.Value) []Field {

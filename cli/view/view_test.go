@@ -30,7 +30,7 @@ func TestOf(t *testing.T) {
 	if string(b) != want {
 		t.Errorf("got  %s\nwant %s", b, want)
 	}
-	plain, ok := Of(o).Plain().(map[string]any)
+	plain, ok := new(Template).plain(Of(o)).(map[string]any)
 	if !ok || plain["MAC"] != "02:42:0a:00:00:01" {
 		t.Errorf("plain %v", plain)
 	}

@@ -38,7 +38,7 @@ func (t *tour) deploy(ctx context.Context) error {
 	if _, err := t.show(ctx, "n1", create...); err != nil {
 		return err
 	}
-	if _, err := t.show(ctx, "n1", "service", "create", "--name", "web", "--replicas", "3", "--network", "app", "--publish", "8080:80", "--", "swarmnet", "whoami"); err != nil {
+	if _, err := t.show(ctx, "n1", "service", "create", "--verify", "0", "--name", "web", "--replicas", "3", "--network", "app", "--publish", "8080:80", "--", "swarmnet", "whoami"); err != nil {
 		return err
 	}
 	returned := time.Now()
@@ -139,7 +139,7 @@ func count(replies []probe.Reply) seen {
 
 func (t *tour) names(ctx context.Context) error {
 	t.say("A second service, one task on n2, asks from inside its sandbox what it is told to.")
-	if _, err := t.show(ctx, "n1", "service", "create", "--name", "probe", "--network", "app", "--constraint", "node.hostname==n2", "--publish", "9000:80", "--", "swarmnet", "probe", "serve"); err != nil {
+	if _, err := t.show(ctx, "n1", "service", "create", "--verify", "0", "--name", "probe", "--network", "app", "--constraint", "node.hostname==n2", "--publish", "9000:80", "--", "swarmnet", "probe", "serve"); err != nil {
 		return err
 	}
 	if err := t.inSandboxReady(ctx); err != nil {

@@ -53,6 +53,9 @@ func Main(m *testing.M, binary *string) int {
 	}
 	defer cleanup()
 	*binary = path
+	// Commands do not watch new tasks for seconds, and their output does not depend on the machine's speed.
+	os.Setenv("SWARMNET_VERIFY", "0")
+	os.Setenv("SWARMNET_NOTICE_AFTER", "0")
 	sideBySide()
 	return m.Run()
 }

@@ -1,0 +1,139 @@
+package dockerview
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Container returns the fields of `docker inspect` for a sandbox. bound are its published ports, each with its HostIP.
+func Container(s swarmnet.Sandbox, bound []swarmnet.PortSpec, networks Networks) Object {
+	t := s.Spec.Task
+	program, args := splitCommand(t)
+	exposed := Object{}
+	for target := range bindings(s.Spec.Ports) {
+		exposed[target] = Object{}
+	}
+	hostname := t.Hostname
+	if s.Spec.Mode == swarmnet.ModeNetworks || s.Spec.Mode == swarmnet.ModeNone {
+		hostname = cmp.Or(hostname, swarmnet.ShortID(s.ID))
+	}
+	return Object{
+		"Id": s.ID, "Name": "/" + s.Spec.Name, "Created": stamp(s.Meta.CreatedAt), "RestartCount": s.Restarts,
+		"Path": program, "Args": args, "Image": program,
+		"State": state(s), "HostConfig": hostConfig(s.Spec, networks),
+		"NetworkSettings": networkSettings(s.Endpoints, bound, networks),
+		"Config": Object{
+			"Image": program, "Cmd": t.Command, "Env": t.Env, "WorkingDir": t.Dir, "User": t.User, "Hostname": hostname,
+			"Labels": t.Labels, "Tty": t.TTY, "OpenStdin": t.Stdin, "ExposedPorts": exposed,
+			"Healthcheck": healthcheck(t.Health), "StopSignal": t.StopSignal,
+			"StopTimeout": int64(cmp.Or(t.StopGracePeriod, swarmnet.DefaultStopGracePeriod) / time.Second),
+		},
+		"Mounts": each(t.Mounts, func(m swarmnet.Mount) Object {
+			return Object{"Type": m.Type, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly}
+		}),
+	}
+}
+
+func state(s swarmnet.Sandbox) Object {
+	running, restarting := s.State == swarmnet.SandboxRunning, s.State == swarmnet.SandboxRestarting
+	o := Object{
+		"Status": s.State, "Running": running || restarting, "Restarting": restarting, "Paused": false, "Dead": false,
+		"Pid": 0, "ExitCode": s.Status.ExitCode, "Error": s.Status.Err, "Health": nil,
+		"StartedAt": stamp(s.Started), "FinishedAt": stamp(s.Finished),
+	}
+	if running {
+		o["Pid"] = s.Status.PID
+	}
+	if s.Spec.Task.Health != nil {
+		o["Health"] = Object{"Status": s.Status.Health}
+	}
+	return o
+}
+
+func hostConfig(s swarmnet.SandboxSpec, networks Networks) Object {
+	mode := s.Mode.String()
+	switch {
+	case s.Mode == swarmnet.ModeShared:
+		mode += ":" + string(s.SharedWith)
+	case len(s.Networks) > 0:
+		mode = networks.name(s.Networks[0].Network)
+	case s.Mode == swarmnet.ModeNetworks:
+		mode = "default"
+	}
+	t := s.Task
+	restart := "no"
+	switch {
+	case s.StartWithDaemon:
+		restart = "always"
+	case t.Restart.Condition == swarmnet.RestartAny:
+		restart = "unless-stopped"
+	case t.Restart.Condition == swarmnet.RestartOnFailure:
+		restart = "on-failure"
+	}
+	limits := t.Resources.Limits
+	return Object{
+		"NetworkMode": mode, "PortBindings": bindings(s.Ports), "AutoRemove": s.AutoRemove,
+		"RestartPolicy": Object{"Name": restart, "MaximumRetryCount": t.Restart.MaxAttempts},
+		"Dns":           t.DNS.Servers, "DnsSearch": t.DNS.Search, "DnsOptions": t.DNS.Options,
+		"ExtraHosts": each(t.Hosts, func(h swarmnet.HostEntry) string { return h.Name + ":" + h.Addr.String() }),
+		"Memory":     limits.MemoryBytes, "NanoCpus": limits.NanoCPUs, "PidsLimit": limits.Pids,
+		"CapAdd": t.Privileges.CapAdd, "CapDrop": t.Privileges.CapDrop, "Sysctls": t.Sysctls, "Ulimits": t.Ulimits,
+	}
+}
+
+// bindings returns the host's side of ports by their targets, such as "80/tcp".
+func bindings(ports []swarmnet.PortSpec) map[string][]Object {
+	out := map[string][]Object{}
+	for _, p := range ports {
+		target, number := fmt.Sprintf("%d/%s", p.Target, p.Protocol), ""
+		switch {
+		case p.PublishedTo != 0:
+			number = fmt.Sprintf("%d-%d", p.Published, p.PublishedTo)
+		case p.Published != 0:
+			number = fmt.Sprint(p.Published)
+		}
+		out[target] = append(out[target], Object{"HostIp": p.HostIP, "HostPort": number})
+	}
+	return out
+}
+
+// networkSettings has each endpoint by the name of its network. The one on the predefined bridge is also at the top.
+func networkSettings(endpoints []swarmnet.Endpoint, bound []swarmnet.PortSpec, networks Networks) Object {
+	var bridge swarmnet.Endpoint
+	byName := Object{}
+	for _, e := range endpoints {
+		o := addresses(e, networks)
+		o["NetworkID"], o["Aliases"] = e.Network, e.Aliases
+		byName[networks.name(e.Network)] = o
+		if e.Network == swarmnet.PredefinedNetworkID(swarmnet.DriverBridge) {
+			bridge = e
+		}
+	}
+	o := addresses(bridge, networks)
+	o["Networks"], o["Ports"] = byName, bindings(bound)
+	return o
+}
+
+func addresses(e swarmnet.Endpoint, networks Networks) Object {
+	family := func(is6 bool) (addr netip.Addr, bits int, gateway netip.Addr) {
+		for _, p := range e.Addrs {
+			if p.Addr().Is6() == is6 {
+				addr, bits = p.Addr(), p.Bits()
+			}
+		}
+		for _, g := range e.Gateways {
+			if g.Is6() == is6 {
+				return addr, bits, g
+			}
+		}
+		return addr, bits, networks.subnet(e.Network, is6).Gateway
+	}
+	o := Object{"EndpointID": e.ID, "MacAddress": e.MAC}
+	o["IPAddress"], o["IPPrefixLen"], o["Gateway"] = family(false)
+	o["GlobalIPv6Address"], o["GlobalIPv6PrefixLen"], o["IPv6Gateway"] = family(true)
+	return o
+}

@@ -1,0 +1,103 @@
+// Package dockerview describes swarmnet's objects by the fields of Docker's Engine API, for scripts that were written
+// for `docker inspect`. Durations are nanoseconds, as there. Fields without a counterpart are absent.
+package dockerview
+
+import (
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Object is a JSON object.
+type Object = map[string]any
+
+// Networks are the known networks by id.
+type Networks map[swarmnet.NetworkID]swarmnet.Network
+
+// name returns the name of a network, or its id if it is unknown.
+func (ns Networks) name(id swarmnet.NetworkID) string {
+	if n, ok := ns[id]; ok {
+		return n.Spec.Name
+	}
+	return string(id)
+}
+
+// subnet returns the IPv6 or IPv4 subnet of a network, or the zero Subnet.
+func (ns Networks) subnet(id swarmnet.NetworkID, is6 bool) swarmnet.Subnet {
+	for _, s := range ns[id].Subnets {
+		if s.Prefix.Addr().Is6() == is6 {
+			return s
+		}
+	}
+	return swarmnet.Subnet{}
+}
+
+func withMeta(m swarmnet.Meta, o Object) Object {
+	o["Version"], o["CreatedAt"], o["UpdatedAt"] = Object{"Index": m.Updated}, m.CreatedAt, m.UpdatedAt
+	return o
+}
+
+// stamp returns a time as text. The zero time is in the year 1, as in Docker.
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
+
+func each[T, R any](list []T, f func(T) R) []R {
+	out := make([]R, len(list))
+	for i, e := range list {
+		out[i] = f(e)
+	}
+	return out
+}
+
+// Network returns the fields of `docker network inspect`.
+func Network(n swarmnet.Network) Object {
+	s := n.Spec
+	return Object{
+		"Id": n.ID, "Name": s.Name, "Created": stamp(n.Meta.CreatedAt), "Driver": s.Driver,
+		"EnableIPv4": true, "EnableIPv6": s.IPv6, "Internal": s.Internal, "Attachable": s.Attachable,
+		"Ingress": s.Ingress, "Options": options(n), "Labels": s.Labels,
+		"IPAM": Object{"Driver": "default", "Config": each(n.Subnets, func(s swarmnet.Subnet) Object {
+			return Object{"Subnet": s.Prefix, "Gateway": s.Gateway, "IPRange": s.Range, "AuxiliaryAddresses": s.Aux}
+		})},
+	}
+}
+
+// options returns the options of a network under Docker's names.
+func options(n swarmnet.Network) map[string]string {
+	names := map[string]string{
+		"mtu": "driver.mtu", "icc": "bridge.enable_icc", "masquerade": "bridge.enable_ip_masquerade",
+	}
+	out := map[string]string{}
+	for k, v := range n.Spec.Options {
+		if name, ok := names[k]; ok {
+			k = "com.docker.network." + name
+		}
+		out[k] = v
+	}
+	if n.VNI != 0 && !n.VNI.Local() {
+		out["com.docker.network.driver.overlay.vxlanid_list"] = n.VNI.String()
+	}
+	return out
+}
+
+// Node returns the fields of `docker node inspect`. reachable only matters for a manager.
+func Node(n swarmnet.Node, reachable bool) Object {
+	d := n.Description
+	addr := d.VTEP
+	if d.GossipAddr.IsValid() { // the advertised address
+		addr = d.GossipAddr.Addr()
+	}
+	reachability := "unreachable"
+	if reachable {
+		reachability = "reachable"
+	}
+	arch := d.Arch
+	if machine, ok := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[arch]; ok {
+		arch = machine
+	}
+	return withMeta(n.Meta, Object{
+		"Description": Object{
+			"Platform": Object{"OS": d.OS, "Architecture": arch}, "Engine": Object{"EngineVersion": d.Version},
+		},
+		"Status": Object{"Addr": addr}, "ManagerStatus": Object{"Reachability": reachability},
+	})
+}

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// noticeEnv sets the time after which a command says what it waits for. 0 means never.
+	noticeEnv     = "SWARMNET_NOTICE_AFTER"
+	defaultNotice = 2 * time.Second
+)
+
+// envDuration returns the duration in an environment variable, or fallback if the variable is empty.
+func envDuration(name string, fallback time.Duration) (time.Duration, error) {
+	text := os.Getenv(name)
+	if text == "" {
+		return fallback, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 {
+		return 0, usagef("%s=%q: a duration such as 5s or 0 is wanted", name, text)
+	}
+	return d, nil
+}
+
+// notices prints what slow requests wait for, each text once.
+type notices struct {
+	w     io.Writer
+	after time.Duration
+
+	mu      sync.Mutex
+	printed map[string]bool
+}
+
+// intercept is a grpc.UnaryClientInterceptor.
+func (n *notices) intercept(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if n.after > 0 && method != pb.Local_WaitSandbox_FullMethodName { // that wait is the purpose of its command
+		done := make(chan struct{})
+		timer := time.AfterFunc(n.after, func() {
+			defer close(done)
+			n.print(awaited(method, req))
+		})
+		defer func() {
+			if !timer.Stop() {
+				<-done
+			}
+		}()
+	}
+	return invoke(ctx, method, req, reply, cc, opts...)
+}
+
+func (n *notices) print(text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.printed[text] {
+		n.printed[text] = true
+		fmt.Fprintln(n.w, "Waiting for "+printable(text))
+	}
+}
+
+// awaited returns the cause for which a request may take long.
+func awaited(method string, req any) string {
+	const needsManagers = ": a network of the cluster needs an answer of the managers"
+	switch r := req.(type) {
+	case *pb.StopSandboxRequest:
+		limit := "its stop timeout"
+		if r.GetGrace() != nil {
+			limit = r.GetGrace().AsDuration().String()
+		}
+		return fmt.Sprintf("%s to end: it is killed after %s", r.GetRef(), limit)
+	case *pb.RemoveSandboxRequest:
+		return r.GetRef() + " to end and to give its addresses back"
+	case *pb.ConnectNetworkRequest:
+		return fmt.Sprintf("%s to join %s%s", r.GetSandbox(), r.GetAttachment().GetNetwork(), needsManagers)
+	case *pb.DisconnectNetworkRequest:
+		return fmt.Sprintf("%s to leave %s%s", r.GetSandbox(), r.GetNetwork(), needsManagers)
+	case *pb.InitRequest:
+		return fmt.Sprintf("the new manager to answer at %s: that address must lead to this host",
+			cmp.Or(r.GetAdvertiseAddr(), "the daemon's --advertise-addr"))
+	case *pb.JoinClusterRequest:
+		return "a manager at " + strings.Join(r.GetRemotes(), ", ") + " to admit this node"
+	case *pb.LeaveRequest:
+		return "the managers to confirm, and for the cluster's tasks on this node to end"
+	}
+	switch {
+	case method == pb.Local_CreateSandbox_FullMethodName, method == pb.Local_StartSandbox_FullMethodName:
+		return "the sandbox to get its addresses and to start"
+	case method == pb.Control_RemoveNetwork_FullMethodName:
+		return "the last tasks on the network to stop"
+	case method == pb.Control_DiffNode_FullMethodName:
+		return "the managers and the node to answer"
+	case strings.HasPrefix(method, "/"+pb.Control_ServiceDesc.ServiceName+"/"):
+		return "the managers to answer: more than half of them must be up and connected"
+	}
+	return "the daemon to answer"
+}

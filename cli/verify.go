@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const (
+	// verifyEnv sets the default of --verify.
+	verifyEnv     = "SWARMNET_VERIFY"
+	defaultVerify = 5 * time.Second
+	// verifyPeriod is the interval between two checks of new tasks. Each check reads all tasks of the service.
+	verifyPeriod = 500 * time.Millisecond
+	// maxEarlyEnds is the number of failed verifications after which a command stops waiting.
+	maxEarlyEnds = 3
+)
+
+// verifier checks that the tasks that a change has started keep running.
+type verifier struct {
+	period time.Duration
+	since  uint64 // revision of the change
+	failed int
+}
+
+// verify watches the new tasks of a converged service, and reports whether they kept running. It returns an error if
+// further waiting is of no use.
+func (a *app) verify(ctx context.Context, v *verifier, s swarmnet.Service, p *progress) (bool, error) {
+	if v.period == 0 || s.Spec.Mode == swarmnet.External {
+		return true, nil
+	}
+	source := taskSource{service: string(s.ID)}
+	tasks, err := a.tasks(ctx, source)
+	if err != nil {
+		return false, err
+	}
+	watched, left := v.newTasks(s, tasks)
+	if left <= 0 {
+		return true, nil
+	}
+	p.show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
+	for end := time.Now().Add(left); time.Now().Before(end); {
+		select {
+		case <-ctx.Done():
+		case <-time.After(min(verifyPeriod, time.Until(end))):
+		}
+		if tasks, err = a.tasks(ctx, source); err != nil {
+			return false, err
+		}
+		why := earlyEnd(watched, tasks)
+		if why == "" {
+			continue
+		}
+		if v.failed++; v.failed == maxEarlyEnds || s.Spec.Task.Restart.Condition == swarmnet.RestartNone {
+			return false, notRunningError(s, why)
+		}
+		p.end(why)
+		return false, nil
+	}
+	return true, nil
+}
+
+// newTasks returns the current tasks that the change has started, and how long to watch them. The time for which the
+// managers have monitored them in an update counts.
+func (v *verifier) newTasks(s swarmnet.Service, tasks []swarmnet.Task) (map[swarmnet.TaskID]bool, time.Duration) {
+	ids, left := map[swarmnet.TaskID]bool{}, time.Duration(0)
+	for _, t := range tasks {
+		if t.Meta.Created >= v.since && t.Desired <= swarmnet.DesireRunning {
+			ids[t.ID] = true
+			left = max(left, v.period-max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt)))
+		}
+	}
+	return ids, left
+}
+
+// earlyEnd describes a watched task that does not run, or returns "". A task that succeeds and is not restarted has done
+// its job.
+func earlyEnd(watched map[swarmnet.TaskID]bool, tasks []swarmnet.Task) string {
+	found := 0
+	for _, t := range tasks {
+		if !watched[t.ID] {
+			continue
+		}
+		found++
+		done := t.Status.State == swarmnet.TaskComplete && t.Spec.Restart.Condition != swarmnet.RestartAny
+		if t.Status.State != swarmnet.TaskRunning && !done {
+			return fmt.Sprintf("task %s ended soon after its start: %s", taskInfo{Task: t}.shortName(),
+				cmp.Or(t.Status.Err, t.Status.Message, t.Status.State.String()))
+		}
+	}
+	if found < len(watched) {
+		return "a task ended soon after its start"
+	}
+	return ""
+}
+
+func notRunningError(s swarmnet.Service, why string) error {
+	return fmt.Errorf("service %s does not keep running: %s: see `swarmnet service logs %[1]s`", s.Spec.Name, why)
+}
