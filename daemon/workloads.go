@@ -16,8 +16,8 @@ func (c Config) workloadPolicy() process.Policy {
 	return process.Policy{
 		Cgroup: cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits,
 		Hidden: slices.Concat(
-			privatePaths(absolute(c.DataDir), "node.json", "removed.json", "identity", "agent", "manager", "local", "lock"),
-			privatePaths(absolute(c.RunDir), "tasks", "netns", "data-dir", filepath.Base(socket)),
+			privatePaths(absolute(c.DataDir), dataNames...),
+			privatePaths(absolute(c.RunDir), "tasks", "netns", dataLink, filepath.Base(socket)),
 			[]string{socket},
 		),
 	}

@@ -61,6 +61,7 @@ func preparedHost(t *testing.T, script string) (c cluster, start func()) {
 		if err := c.StartVersion(t.Context(), "n1", wrapper); err != nil {
 			t.Fatal(err)
 		}
+		c.printsSoon("NAMES", "ps") // the socket exists before the daemon has tested the kernel
 	}
 	start()
 	return c, start
@@ -127,7 +128,8 @@ func TestE2EWorkloadFiles(t *testing.T) {
 	c.box("other")
 	c.sandboxPrints("", "find /run/swarmnet "+c.Dir()+"/n1/data -mindepth 1", "")
 	const socket = "/run/swarmnet/swarmnet.sock"
-	c.sandboxPrints("--mount type=bind,src="+socket+",dst="+socket, "swarmnet inspect --format {{.State}} other", "running")
+	c.sandboxPrints("--mount type=bind,src="+socket+",dst="+socket,
+		"swarmnet inspect --format {{.State}} other", "running")
 
 	c.hostScript("mkdir /run/db; touch /run/db/host")
 	c.sandboxPrints("--tmpfs /run/db", "touch /run/db/own; ls /run/db", "own")
@@ -164,7 +166,7 @@ func TestE2EWorkloadHasItsOwnDev(t *testing.T) {
 	c.hostScript("test -c /dev/null; test -c /dev/sub/zero; test -f /dev/shm/shared")
 }
 
-// The host's nsswitch.conf never reaches DNS, as with nss-resolve, its resolv.conf is a link into /run, and it has nscd.
+// The host's nsswitch.conf never reaches DNS, as with nss-resolve, its resolv.conf leads into /run, and it has nscd.
 func TestE2EGlibcAsksOurResolver(t *testing.T) {
 	t.Parallel()
 	c, _ := preparedHost(t, `mkdir /run/etc /run/nscd; touch /run/nscd/socket; cp /etc/resolv.conf /run/stub

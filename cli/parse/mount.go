@@ -79,7 +79,8 @@ func Mount(s string) (m swarmnet.Mount, err error) {
 				return m, err
 			}
 		default:
-			return m, fmt.Errorf("%q is unknown: type, source, target, readonly, tmpfs-size and tmpfs-mode are known", key)
+			return m, fmt.Errorf("%q is unknown: type, source, target, readonly, tmpfs-size and tmpfs-mode are known",
+				key)
 		}
 	}
 	switch kind {

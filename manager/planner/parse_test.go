@@ -27,8 +27,9 @@ func (c *cluster) open(name string, routes ...string) state.Command {
 		index = c.seq
 	}
 	return state.OpenSession{Node: nodeID(name), Manager: nodeID(name), NewEpoch: true, Description: swarmnet.NodeDescription{
-		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}), Routes: report.List(),
-		FeatureLevel: 3, Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30}, Controllers: []string{"pids"},
+		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}),
+		Routes: report.List(), Controllers: []string{"pids"},
+		FeatureLevel: 3, Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30},
 	}}
 }
 

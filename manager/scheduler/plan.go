@@ -27,7 +27,7 @@ func Run(d *state.Draft) {
 		if t.Wanted() && t.Node != "" && !t.Standalone() {
 			p.total[t.Node]++
 		}
-		if st := t.Status.State; st >= swarmnet.TaskAssigned && !st.Terminal() { // a stopping task still uses its memory
+		if st := t.Status.State; st >= swarmnet.TaskAssigned && !st.Terminal() { // also while it stops
 			p.reserve(t, t.Node)
 		}
 	}

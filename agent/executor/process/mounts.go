@@ -100,7 +100,8 @@ func (v *mounter) mount(m swarmnet.Mount, source int) error {
 	if err != nil || !m.ReadOnly {
 		return err
 	}
-	err = unix.MountSetattr(unix.AT_FDCWD, m.Target, unix.AT_RECURSIVE, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})
+	readOnly := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}
+	err = unix.MountSetattr(unix.AT_FDCWD, m.Target, unix.AT_RECURSIVE, &readOnly)
 	if errors.Is(err, unix.ENOSYS) { // before Linux 5.12; mounts below the source stay writable
 		return remountReadOnly(m.Target)
 	}

@@ -12,8 +12,8 @@ const (
 	nsswitchFile = "nsswitch.conf"
 )
 
-// nsswitch returns the host's nsswitch.conf for a workload: host names come from its hosts file, then from its resolver,
-// then from the host's other sources except systemd-resolved.
+// nsswitch returns the host's nsswitch.conf for a workload: host names come from its hosts file, then from its
+// resolver, then from the host's other sources except systemd-resolved.
 func nsswitch(host string) string {
 	var out strings.Builder
 	sources := []string{"files", "dns"}
