@@ -23,7 +23,8 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 	}
 	slow := &notices{w: a.stderr, after: after, printed: map[string]bool{}}
 	c, err := client.Dial(ctx, client.Config{Host: a.host, CertPath: a.certPath, Options: []grpc.DialOption{
-		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithChainUnaryInterceptor(slow.intercept), grpc.WithDisableRetry(),
+		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithDisableRetry(),
+		grpc.WithChainUnaryInterceptor(slow.intercept), grpc.WithChainStreamInterceptor(slow.interceptStream),
 	}})
 	var wrong *swarmnet.FieldError
 	if errors.As(err, &wrong) {

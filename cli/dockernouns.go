@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// containerCmd returns the commands of sandboxes under Docker's noun. It is hidden, because the help lists them already.
+// containerCmd returns the commands of sandboxes under Docker's noun. It is hidden, because the help lists them.
 func (a *app) containerCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "container", Short: "Manage the sandboxes of this node", Hidden: true})
 	aliases := map[string][]string{"ps": {"ls", "list"}, "rm": {"remove"}}

@@ -46,19 +46,54 @@ type notices struct {
 // intercept is a grpc.UnaryClientInterceptor.
 func (n *notices) intercept(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if n.after > 0 && method != pb.Local_WaitSandbox_FullMethodName { // that wait is the purpose of its command
-		done := make(chan struct{})
-		timer := time.AfterFunc(n.after, func() {
-			defer close(done)
-			n.print(awaited(method, req))
-		})
-		defer func() {
-			if !timer.Stop() {
-				<-done
-			}
-		}()
+	if method != pb.Local_WaitSandbox_FullMethodName { // that wait is the purpose of its command
+		defer n.whenSlow(func() { n.print(awaited(method, req)) })()
 	}
 	return invoke(ctx, method, req, reply, cc, opts...)
+}
+
+// interceptStream is a grpc.StreamClientInterceptor. A stream of the managers may have nothing to say, so a late first
+// message only gets a notice if the daemon reports that there is no quorum.
+func (n *notices) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
+	open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := open(ctx, desc, cc, method, opts...)
+	if err != nil || strings.HasPrefix(method, "/"+pb.Local_ServiceDesc.ServiceName+"/") {
+		return stream, err
+	}
+	return watchedStream{stream, n.whenSlow(func() {
+		info, err := pb.NewLocalClient(cc).Info(ctx, &pb.InfoRequest{})
+		if err == nil && info.GetRole() == pb.Role_ROLE_MANAGER && !info.GetQuorum() {
+			n.print(awaitedManagers)
+		}
+	})}, nil
+}
+
+// watchedStream calls received after each message.
+type watchedStream struct {
+	grpc.ClientStream
+	received func()
+}
+
+func (s watchedStream) RecvMsg(m any) error {
+	defer s.received()
+	return s.ClientStream.RecvMsg(m)
+}
+
+// whenSlow calls f when the time for a notice is over. stop prevents that, or waits until f has returned.
+func (n *notices) whenSlow(f func()) (stop func()) {
+	if n.after == 0 {
+		return func() {}
+	}
+	done := make(chan struct{})
+	timer := time.AfterFunc(n.after, func() {
+		defer close(done)
+		f()
+	})
+	return sync.OnceFunc(func() {
+		if !timer.Stop() {
+			<-done
+		}
+	})
 }
 
 func (n *notices) print(text string) {
@@ -69,6 +104,8 @@ func (n *notices) print(text string) {
 		fmt.Fprintln(n.w, "Waiting for "+printable(text))
 	}
 }
+
+const awaitedManagers = "the managers to answer: more than half of them must be up and connected"
 
 // awaited returns the cause for which a request may take long.
 func awaited(method string, req any) string {
@@ -101,8 +138,8 @@ func awaited(method string, req any) string {
 		return "the last tasks on the network to stop"
 	case method == pb.Control_DiffNode_FullMethodName:
 		return "the managers and the node to answer"
-	case strings.HasPrefix(method, "/"+pb.Control_ServiceDesc.ServiceName+"/"):
-		return "the managers to answer: more than half of them must be up and connected"
+	case !strings.HasPrefix(method, "/"+pb.Local_ServiceDesc.ServiceName+"/"):
+		return awaitedManagers
 	}
 	return "the daemon to answer"
 }

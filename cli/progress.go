@@ -205,6 +205,9 @@ type patience struct {
 	best  int // maximum number of running tasks so far
 	since time.Time
 	told  map[string]bool
+
+	problem      string // see stalled
+	problemSince time.Time
 }
 
 // step returns new lines, with each error only once. enough is true if tasks have been failing for too long without
@@ -225,16 +228,22 @@ func (p *patience) step(c convergence, now time.Time) (lines []string, enough bo
 	return lines, c.ended() && now.Sub(p.since) >= max(leastPatience, c.Spec.Update.Monitor)
 }
 
-// stalled returns a line with the cause if the service has made no progress for a while, although no task has failed.
+// stalled returns a line with the cause if the service has had the same problem for a while, but no task has failed.
 func (p *patience) stalled(c convergence, now time.Time) string {
-	if now.Sub(p.since) < defaultNotice || c.trouble() != "" || len(c.Status.Problems) == 0 {
+	line := ""
+	if c.trouble() == "" && len(c.Status.Problems) > 0 {
+		first := c.Status.Problems[0]
+		if line = c.String() + ": " + first.Reason; first.NodeName != "" {
+			line += " (" + first.NodeName + ")"
+		}
+	}
+	if line != p.problem {
+		p.problem, p.problemSince = line, now
+	}
+	if now.Sub(p.problemSince) < defaultNotice {
 		return ""
 	}
-	first := c.Status.Problems[0]
-	if first.NodeName != "" {
-		return fmt.Sprintf("%s: %s (%s)", c, first.Reason, first.NodeName)
-	}
-	return fmt.Sprintf("%s: %s", c, first.Reason)
+	return line
 }
 
 // stopped returns an error if the update to a version of the spec was paused, or rolled back since.

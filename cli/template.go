@@ -68,7 +68,8 @@ func templateError(err error, row reflect.Type) error {
 			}
 		}
 	}
-	return usagef("--format: %v; there are %s", strings.TrimPrefix(err.Error(), "template: "), strings.Join(fields, " "))
+	return usagef("--format: %v; there are %s", strings.TrimPrefix(err.Error(), "template: "),
+		strings.Join(fields, " "))
 }
 
 // rowLabels gives the templates of a row `.Label "KEY"`.

@@ -76,8 +76,8 @@ func (v *verifier) newTasks(s swarmnet.Service, tasks []swarmnet.Task) (map[swar
 	return ids, left
 }
 
-// earlyEnd describes a watched task that does not run, or returns "". A task that succeeds and is not restarted has done
-// its job.
+// earlyEnd describes a watched task that does not run, or returns "". A task that succeeds and is not restarted has
+// done its job.
 func earlyEnd(watched map[swarmnet.TaskID]bool, tasks []swarmnet.Task) string {
 	found := 0
 	for _, t := range tasks {

@@ -61,31 +61,32 @@ box db --network mynet --network app -p 5432:5432
 // exampleNeeds has a script for the examples that need more than exampleWorld, by their beginnings.
 var exampleNeeds = map[string]string{
 	"--host 192.0.2.1:4747 --cert-path admin": "rm -rf admin; s cluster admin-cert -o admin",
-	"cluster init --advertise-addr":           "s cluster leave --force",
-	"cluster init --default-addr-pool":        "s cluster leave --force",
-	"cluster restore cluster":                 "s cluster backup cluster.backup; s cluster leave --force",
-	"cluster restore --pass":                  "s cluster backup --passphrase-file secret sealed.backup; s cluster leave --force",
-	"kill -s":                                 "box web; box proxy",
-	"network connect --alias":                 "s network disconnect app db",
-	"network connect --ip":                    "s network create --subnet 10.20.0.0/24 back",
-	"network create mynet":                    "s rm -f db; s service rm web; s network rm mynet app back",
-	"network rm":                              "s rm -f db",
-	"node demote":                             "s node promote n3; await 's node ls | grep Reachable'",
-	"node rm n3":                              "await 's node ls | grep -E \"Down|Disconnected\"'",
-	"rename":                                  "s network disconnect app db",
-	"rm db":                                   "s stop db",
-	"rm -f":                                   "box other",
-	"run -d --name db":                        "s rm -f db",
-	"service create --name agent":             "s node update --label-add zone=a n1",
-	"service create --name web":               "s service rm web",
-	"service rm":                              "s service create -d --name api -- swarmnet whoami",
-	"service rollback":                        "s service update --label-add a=b web",
-	"service scale":                           "s service create -d --name api -- swarmnet whoami",
-	"service update --env-add":                "s service update --replicas 1 --host-add db:192.0.2.6 web",
-	"start -ai":                               "s run -i --name shell -- sh",
-	"start db":                                "s stop db",
-	"stop $(":                                 "box other -l tier=test",
-	"wait":                                    "s run -d --name job -- true",
+
+	"cluster init --adv":          "s cluster leave --force",
+	"cluster init --default":      "s cluster leave --force",
+	"cluster restore cluster":     "s cluster backup cluster.backup; s cluster leave --force",
+	"cluster restore --pass":      "s cluster backup --passphrase-file secret sealed.backup; s cluster leave --force",
+	"kill -s":                     "box web; box proxy",
+	"network connect --alias":     "s network disconnect app db",
+	"network connect --ip":        "s network create --subnet 10.20.0.0/24 back",
+	"network create mynet":        "s rm -f db; s service rm web; s network rm mynet app back",
+	"network rm":                  "s rm -f db",
+	"node demote":                 "s node promote n3; await 's node ls | grep Reachable'",
+	"node rm n3":                  "await 's node ls | grep -E \"Down|Disconnected\"'",
+	"rename":                      "s network disconnect app db",
+	"rm db":                       "s stop db",
+	"rm -f":                       "box other",
+	"run -d --name db":            "s rm -f db",
+	"service create --name agent": "s node update --label-add zone=a n1",
+	"service create --name web":   "s service rm web",
+	"service rm":                  "s service create -d --name api -- swarmnet whoami",
+	"service rollback":            "s service update --label-add a=b web",
+	"service scale":               "s service create -d --name api -- swarmnet whoami",
+	"service update --env-add":    "s service update --replicas 1 --host-add db:192.0.2.6 web",
+	"start -ai":                   "s run -i --name shell -- sh",
+	"start db":                    "s stop db",
+	"stop $(":                     "box other -l tier=test",
+	"wait":                        "s run -d --name job -- true",
 }
 
 var (
@@ -103,7 +104,8 @@ var (
 func exampleDir(t *testing.T) string {
 	dir := t.TempDir()
 	files := map[string]string{
-		"program": "#!/bin/sh\nexec swarmnet whoami\n", "secret": "a long passphrase\n", "daemon.yaml": "log-level: warn\n",
+		"program": "#!/bin/sh\nexec swarmnet whoami\n", "secret": "a long passphrase\n",
+		"daemon.yaml": "log-level: warn\n",
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
@@ -136,7 +138,8 @@ func exampleScript(dir, line string) string {
 			answer = "y"
 		}
 		// The input stays open, because script would send an end of file otherwise.
-		line = fmt.Sprintf("rm -f keys; mkfifo keys; exec 3<>keys; echo %s >&3; script -qec %q /dev/null <&3", answer, line)
+		line = fmt.Sprintf("rm -f keys; mkfifo keys; exec 3<>keys; echo %s >&3; script -qec %q /dev/null <&3",
+			answer, line)
 	}
 	return script + line
 }

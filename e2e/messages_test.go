@@ -89,7 +89,8 @@ func TestE2ECommandsSayWhatTheyWaitFor(t *testing.T) {
 	c := up(t)
 	const stubborn = ` -- sh -c 'trap "" TERM; echo up; until [ -e /run/end ]; do sleep .1; done'`
 	c.bash("n1", "swarmnet network create -d overlay app; swarmnet run -d --name box"+stubborn+
-		"; swarmnet service create --name slow --network app --stop-grace-period 1h --constraint node.hostname==n1"+stubborn)
+		"; swarmnet service create --name slow --network app --stop-grace-period 1h --constraint node.hostname==n1"+
+		stubborn)
 	c.awaitOutput("n1", "swarmnet logs box; swarmnet service logs --raw slow", "up\nup")
 	c.refused("n1", 1, []string{"in use by service slow"}, "network", "rm", "app")
 	stop, rm := c.logged(telling+"stop -t 3600 box"), c.logged("swarmnet service rm slow; "+telling+"network rm app")
@@ -105,12 +106,15 @@ func TestE2ECommandsSayWhatTheyWaitFor(t *testing.T) {
 		}
 	}
 	c.awaitOutput("n1", c.logged(telling+"service rm x"), "Waiting for the managers to answer")
+	c.awaitOutput("n1", "swarmnet info -f '{{.Quorum}}'", "false")
+	c.awaitOutput("n1", c.logged(telling+"events --since 1m --until 0s"), "Waiting for the managers to answer")
 }
 
 func TestE2EInitNamesAWrongAddress(t *testing.T) {
 	t.Parallel()
 	alone := hosts(t, 1)
-	alone.awaitOutput("n1", alone.logged(telling+"cluster init --advertise-addr 192.0.2.77"), `192\.0\.2\.77.* this host`)
+	alone.awaitOutput("n1", alone.logged(telling+"cluster init --advertise-addr 192.0.2.77"),
+		`192\.0\.2\.77.* this host`)
 }
 
 func TestE2EServiceLogsOfAllTasks(t *testing.T) {
@@ -167,8 +171,8 @@ func TestE2ETextStaysText(t *testing.T) {
 	c.must("n1", "run", "-d", "--name", "box", "-l", "k="+odd, "--", "sh", "-c", "sleep 1d; :", odd)
 	c.must("n1", "service", "create", "--name", "web", "--", "sh", "-c", "sleep 1d; :", odd)
 	for _, line := range []string{
-		"node ls", "info", "service ls --no-trunc", "service ps web", "top box", "ps --no-trunc", "inspect --pretty box",
-		"ps --format 'table {{.Labels}}'", "events --since 1h --until 0s",
+		"node ls", "info", "service ls --no-trunc", "service ps web", "top box", "ps --no-trunc",
+		"inspect --pretty box", "ps --format 'table {{.Labels}}'", "events --since 1h --until 0s",
 	} {
 		if out := c.bash("n1", "swarmnet "+line, shown); strings.Contains(out, "\x1b") {
 			t.Errorf("%s: %q", line, out)

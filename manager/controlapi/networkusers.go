@@ -70,7 +70,7 @@ func stillEnding(err error, n swarmnet.Network, services []string) error {
 		return err
 	}
 	st := status.Convert(err).Proto()
-	st.Message = fmt.Sprintf("network %s is in use by tasks of %s that are still stopping: try again when they have ended",
+	st.Message = fmt.Sprintf("network %s is in use by tasks of %s that are still stopping: try again later",
 		n.Spec.Name, strings.Join(services, ", "))
 	return status.ErrorProto(st)
 }
