@@ -27,6 +27,7 @@ func (c cluster) exitsWith(want int, args ...string) {
 func TestE2ELimits(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
+	c.printsSoon("NAMES", "ps") // an emulated daemon may need longer to serve than a command waits
 	parent := cgroup.Own().Daemon(filepath.Join(c.Dir(), "n1", "data"))
 	if missing, cure := parent.Missing(); len(missing) > 0 {
 		if os.Getenv("SWARMNET_REQUIRE_KERNEL") == "all" {
@@ -101,7 +102,7 @@ func TestE2ELimits(t *testing.T) {
 func TestE2ELimitsInDelegatedCgroup(t *testing.T) {
 	own := cgroup.Own()
 	if missing, _ := own.Missing(); len(missing) > 0 || !own[0].V2 {
-		t.Skip("needs the root of cgroup version 2: make e2e-vm runs it")
+		t.Skip("needs the root of cgroup version 2: make e2e-vm-long runs it")
 	}
 	for name, leaf := range map[string]string{"systemd252": "", "systemd254": "swarmnet.daemon"} {
 		t.Run(name, func(t *testing.T) {

@@ -8,3 +8,4 @@ done
 echo "== healing at $(cut -d' ' -f1 /proc/uptime) s"
 agent.test -test.v -test.timeout 10m -test.run '^TestKernelHealing$'
 echo "== the end at $(cut -d' ' -f1 /proc/uptime) s"
+e2e.test -test.v -test.timeout 10m -test.run '^TestE2ELimitsInDelegatedCgroup$'

@@ -15,7 +15,7 @@ at "clusters over IPVS"
 e2e.test -test.v -test.failfast -test.parallel 1 -test.timeout 10m -test.run "^($E2E)\$"
 e2e.test -test.v -test.timeout 5m -test.run '^TestE2EConnectionsToTasks$/stopping'
 at "limits on cgroup version 2"
-e2e.test -test.v -test.parallel 1 -test.timeout 10m -test.run '^TestE2ELimits'
+e2e.test -test.v -test.parallel 1 -test.timeout 10m -test.run '^TestE2ELimits$'
 at "lab demo over IPVS"
 swarmnet lab demo --short --balancer ipvs
 at "the end"
