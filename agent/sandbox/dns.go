@@ -3,9 +3,11 @@ package sandbox
 import (
 	"fmt"
 	"net"
+	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/redirect"
 )
 
 // ListenDNS opens the resolver's sockets in the network namespace at path. They stay in it, even if another process
@@ -13,12 +15,18 @@ import (
 func ListenDNS(path string) (net.PacketConn, net.Listener, error) {
 	var udp net.PacketConn
 	var tcp net.Listener
-	err := netns.Do(path, func() (err error) {
-		if udp, err = net.ListenPacket("udp4", swarmnet.ResolverAddr); err != nil {
+	err := netns.Do(path, func() error {
+		at, keep, err := redirect.Resolver(netip.MustParseAddrPort(swarmnet.ResolverAddr))
+		if err != nil {
 			return err
 		}
-		if tcp, err = net.Listen("tcp4", swarmnet.ResolverAddr); err != nil {
-			udp.Close()
+		if tcp, err = net.Listen("tcp4", at.String()); err != nil {
+			keep.Close()
+			return err
+		}
+		tcp = redirect.Tie(tcp, keep)
+		if udp, err = net.ListenPacket("udp4", at.String()); err != nil {
+			tcp.Close()
 		}
 		return err
 	})

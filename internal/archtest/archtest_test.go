@@ -74,6 +74,7 @@ var networkUsers = map[string]string{
 	"lab":                    "makes the namespaces and links of its nodes",
 	"bench":                  "makes networks by hand to compare with",
 	"internal/nl":            "wraps rtnetlink and conntrack",
+	"internal/redirect":      "leads the queries of a sandbox to its resolver",
 	"internal/nft":           "wraps nftables",
 	"internal/kerneltest":    "makes namespaces for tests",
 	"internal/cnitest":       "is a plugin for tests",

@@ -190,12 +190,18 @@ func ClampMSS() Part {
 }
 
 // CTNew is `ct state new`, CTNotNew `ct state != new`, CTReply `ct direction reply`.
-func CTNew() Part    { return ctNew(expr.CmpOpNeq) }
-func CTNotNew() Part { return ctNew(expr.CmpOpEq) }
+func CTNew() Part    { return ctState(expr.CtStateBitNEW, expr.CmpOpNeq) }
+func CTNotNew() Part { return ctState(expr.CtStateBitNEW, expr.CmpOpEq) }
 
-func ctNew(op expr.CmpOp) Part {
+// CTInvalid is `ct state invalid`.
+func CTInvalid() Part { return ctState(expr.CtStateBitINVALID, expr.CmpOpNeq) }
+
+// NoTrack is `notrack`.
+func NoTrack() Part { return part(&expr.Notrack{}) }
+
+func ctState(bit uint32, op expr.CmpOp) Part {
 	return part(&expr.Ct{Key: expr.CtKeySTATE, Register: reg0},
-		&expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: 4, Mask: native(expr.CtStateBitNEW), Xor: native(0)}, compare(op, native(0)))
+		&expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: 4, Mask: native(bit), Xor: native(0)}, compare(op, native(0)))
 }
 
 func CTReply() Part {

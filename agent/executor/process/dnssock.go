@@ -2,16 +2,51 @@ package process
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/redirect"
 )
 
-// openDNS opens the UDP and TCP sockets of the resolver in the network namespace of the calling process. While no
+// dnsSockets is the number of the resolver's sockets. A further file keeps the redirection to them.
+const dnsSockets = 2
+
+// openDNS returns the files of a resolver that answers at an address.
+func openDNS(asked netip.AddrPort) ([]*os.File, error) {
+	at, keep, err := redirect.Resolver(asked)
+	if err != nil {
+		return nil, fmt.Errorf("resolver on %s: %w", asked, err)
+	}
+	files, err := listenDNS(at)
+	if keep != nil {
+		files = append(files, keep)
+	}
+	if err != nil {
+		closeAll(files)
+		return nil, err
+	}
+	return files, nil
+}
+
+// greet sends the record and the resolver's files to a new client. The redirection follows in an empty message,
+// because daemons of older versions accept only the sockets in the first one. They ignore the second.
+func (s *shim) greet(c *net.UnixConn) error {
+	if len(s.dns) <= dnsSockets {
+		return send(c, message{Record: &s.rec}, s.dns...)
+	}
+	if err := send(c, message{Record: &s.rec, MoreFiles: true}, s.dns[:dnsSockets]...); err != nil {
+		return err
+	}
+	return send(c, message{}, s.dns[dnsSockets:]...)
+}
+
+// listenDNS opens the UDP and TCP sockets of the resolver in the network namespace of the calling process. While no
 // daemon reads them, they store about 200 KB of UDP queries and 128 connections.
-func openDNS(at netip.AddrPort) ([]*os.File, error) {
+func listenDNS(at netip.AddrPort) ([]*os.File, error) {
 	udp, err := bound(at, unix.SOCK_DGRAM)
 	if err != nil {
 		return nil, fmt.Errorf("resolver on udp %s: %w", at, err)

@@ -10,8 +10,11 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/redirect"
 )
 
 var errGone = errors.New("the task has ended")
@@ -54,9 +57,17 @@ func (h *holding) hello() error {
 	if err != nil {
 		return err
 	}
-	if m.Record == nil || len(files) != 0 && len(files) != 2 {
+	if m.Record == nil || len(files) != 0 && len(files) != dnsSockets {
 		closeAll(files)
 		return errors.New("the shim speaks another language")
+	}
+	if m.MoreFiles {
+		more, err := receive(h.conn, &message{}, maxMessage)
+		if err != nil {
+			closeAll(files)
+			return err
+		}
+		files = append(files, more...)
 	}
 	h.rec, h.dns = *m.Record, files
 	return h.conn.SetReadDeadline(time.Time{})
@@ -234,20 +245,27 @@ func (h *holding) forget(seq uint64) {
 func (h *holding) sockets() (*executor.Sockets, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.dns) != 2 {
+	if len(h.dns) < dnsSockets {
 		return nil, fmt.Errorf("task %s has no resolver sockets", swarmnet.ShortID(h.id))
 	}
-	dup := make([]*os.File, 2)
+	dup := make([]*os.File, len(h.dns))
 	for i, f := range h.dns {
-		fd, err := syscall.Dup(int(f.Fd()))
+		fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 		if err != nil {
 			closeAll(dup[:i])
 			return nil, err
 		}
-		syscall.CloseOnExec(fd)
 		dup[i] = os.NewFile(uintptr(fd), f.Name())
 	}
-	return executor.NewSockets(dup[0], dup[1])
+	socks, err := executor.NewSockets(dup[0], dup[1])
+	if err != nil {
+		closeAll(dup[dnsSockets:])
+		return nil, err
+	}
+	for _, keep := range dup[dnsSockets:] { // other sandboxes may use the stack after the shim's end
+		socks.TCP = redirect.Tie(socks.TCP, keep)
+	}
+	return socks, nil
 }
 
 // kill kills the workload and waits until its shim has ended.

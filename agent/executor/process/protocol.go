@@ -50,6 +50,8 @@ type message struct {
 	Err    string  `json:"err,omitempty"`
 	Exec   uint64  `json:"exec,omitempty"`
 	Code   int     `json:"code,omitempty"`
+	// MoreFiles means that the next message has further files of the resolver: see shim.greet.
+	MoreFiles bool `json:"more_files,omitempty"`
 }
 
 const (

@@ -199,7 +199,7 @@ func (s *shim) accept(l *net.UnixListener) {
 			return
 		}
 		s.mu.Lock()
-		if err := send(c, message{Record: &s.rec}, s.dns...); err == nil && s.rec.Phase != executor.Ended {
+		if err := s.greet(c); err == nil && s.rec.Phase != executor.Ended {
 			s.clients[c] = true
 			go s.serve(c)
 		} else {
