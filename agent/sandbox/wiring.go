@@ -115,6 +115,7 @@ var silent = [][2]string{
 // (accept_ra). IPv6 is enabled even if the host has disabled it (disable_ipv6).
 func (w *wiring) prepare(lo nl.Link) error {
 	err := w.in.Sysctls(slices.Concat(silent, [][2]string{
+		nl.LiberalTCP,
 		{"net/ipv4/conf/all/rp_filter", "0"},
 		{"net/ipv4/conf/default/rp_filter", "0"},
 		{"net/ipv6/conf/all/disable_ipv6", "0"},

@@ -66,10 +66,16 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 		add(append(toLoopback, nft.Drop())...),
 	}}
 	answers := nft.Chain{Name: "answers", Rules: []nft.Rule{add(nft.CTReply(), nft.Accept()), add(nft.Drop())}}
+	// A client's segment outside the window is not translated. The host would answer it with a reset. nl.LiberalTCP is
+	// no cure here, because the host's conntrack also serves other firewalls.
+	invalid := nft.Chain{Name: "invalid_state", Rules: []nft.Rule{
+		add(nft.In(held.Name, nft.FieldProto, nft.FieldPort), nft.Live(), nft.Drop()),
+	}}
 	pre := nft.Chain{Name: "prerouting", Base: base("nat", unix.NF_INET_PRE_ROUTING, priorityDstNAT)}
 	out := nft.Chain{Name: "output", Base: base("nat", unix.NF_INET_LOCAL_OUT, priorityDstNAT)}
 	in := nft.Chain{Name: "input", Base: base("filter", unix.NF_INET_LOCAL_IN, priorityFilter), Rules: []nft.Rule{
 		add(append(toLoopback, nft.GotoChain(answers.Name))...),
+		add(nft.CTInvalid(), nft.GotoChain(invalid.Name)),
 		add(nft.CTNew(), nft.L4Proto(unix.IPPROTO_TCP), nft.In("held", nft.FieldProto, nft.FieldPort), nft.Live(), nft.RejectTCP()),
 		add(nft.CTNew(), nft.In("held", nft.FieldProto, nft.FieldPort), nft.Live(), nft.Reject()),
 	}}
@@ -107,6 +113,7 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 		}
 		t.Sets = append(t.Sets, pub, pubAt, heldAt)
 		at := []nft.Part{nft.InProtoPortDaddr(heldAt.Name, v6), nft.Live()}
+		invalid.Rules = append(invalid.Rules, add(nft.NFProto(v6), nft.InProtoPortDaddr(heldAt.Name, v6), nft.Live(), nft.Drop()))
 		in.Rules = append(in.Rules,
 			add(append([]nft.Part{nft.NFProto(v6), nft.CTNew(), nft.L4Proto(unix.IPPROTO_TCP)}, append(at, nft.RejectTCP())...)...),
 			add(append([]nft.Part{nft.NFProto(v6), nft.CTNew()}, append(at, nft.RejectOf(v6))...)...))
@@ -119,6 +126,6 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 				add(nft.NFProto(v6), nft.InProtoPortDaddr(heldAt.Name, v6), nft.Live(), nft.DNATMap(v6, true, pubAt.Name, nft.FieldProto, nft.FieldPort, nft.FieldDaddr(v6))))
 		}
 	}
-	t.Chains = []nft.Chain{first, pre, out, in, answers, post}
+	t.Chains = []nft.Chain{first, pre, out, in, answers, invalid, post}
 	return t
 }

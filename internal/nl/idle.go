@@ -16,3 +16,7 @@ var KeepIdleTCP = [2]string{IdleTCPKey, "432000"}
 // settings are not ours. Otherwise, the first packet of a new connection to another task could get a reply that
 // belongs to the old connection. The host considers that reply invalid as long as it has the old entry.
 var ForgetResetTCP = [2]string{"net/netfilter/nf_conntrack_tcp_timeout_close", "0"}
+
+// LiberalTCP makes conntrack translate segments that lie outside the window, too. By default such a segment is invalid
+// and keeps its addresses. It then finds no socket, and the kernel's reset ends the connection at the other side.
+var LiberalTCP = [2]string{"net/netfilter/nf_conntrack_tcp_be_liberal", "1"}

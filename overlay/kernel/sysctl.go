@@ -25,6 +25,7 @@ func ensureSysctls(c *conns, d overlay.Desired) error {
 		{"net/ipv6/conf/default/accept_ra", "0"},
 		{"net/ipv6/conf/default/addr_gen_mode", "1"}, // no link-local addresses on ports and bridges, and no packets for their management
 		nl.KeepIdleTCP,
+		nl.LiberalTCP,
 		{"net/bridge/bridge-nf-call-iptables", "0"},
 		{"net/bridge/bridge-nf-call-ip6tables", "0"},
 		{"net/bridge/bridge-nf-call-arptables", "0"},
