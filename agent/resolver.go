@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -37,7 +36,7 @@ func (r *dnsResolver) upstreams() []netip.AddrPort {
 	return dns.HostUpstreams(r.hostFile())
 }
 
-// hostFile returns the host's resolver configuration. If there is none, it is empty, and there are no upstreams.
+// hostFile returns the host's resolver configuration. If there is none, it is empty.
 func (r *dnsResolver) hostFile() []byte {
 	b, _ := os.ReadFile(r.cfg.ResolvConf)
 	return b
@@ -58,6 +57,7 @@ func (r *dnsResolver) Update(to *changes.Step) { r.srv.Update(r.book.Compute(to)
 func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	sb := dns.Client{ID: string(t.ID), UDP: socks.UDP, TCP: socks.TCP, Upstreams: atPort53(dnsOf(t).Servers)}
 	sb.Networks, sb.Internal = t.Lookup, t.Internal()
+	sb.Search = dns.SearchDomains(dns.ResolvConf(dnsOf(t), r.hostFile()))
 	path := r.path(t.Sandbox.Name)
 	sb.Dial = func(ctx context.Context, network, addr string) (c net.Conn, err error) {
 		err = netns.Do(path, func() (err error) {
@@ -88,10 +88,7 @@ func (r *dnsResolver) Refused() map[swarmnet.TaskID]uint64 {
 func (r *dnsResolver) Files(t desired.Task) (resolvConf, hosts string) {
 	if t.Stack.Mode == swarmnet.ModeHost {
 		b, _ := os.ReadFile("/etc/hosts")
-		for _, h := range t.Spec.Hosts {
-			b = fmt.Appendf(b, "%s\t%s\n", h.Addr, h.Name)
-		}
-		return string(r.hostFile()), string(b)
+		return string(dns.HostResolvConf(t.Spec.DNS, r.hostFile())), string(dns.AppendHosts(b, t.Spec.Hosts))
 	}
 	var addrs []netip.Addr
 	for _, ep := range t.Endpoints {

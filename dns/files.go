@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -15,30 +16,76 @@ import (
 // names have no dot and must be tried first without a search domain.
 func ResolvConf(cfg swarmnet.DNSConfig, hostResolv []byte) []byte {
 	_, search, options := parseResolvConf(hostResolv)
-	options = slices.DeleteFunc(options, isNdots)
-	if len(cfg.Search) > 0 {
-		search = slices.DeleteFunc(slices.Clone(cfg.Search), func(s string) bool { return s == "." })
+	cfg = inherit(cfg, swarmnet.DNSConfig{Search: search, Options: slices.DeleteFunc(options, isNdots)})
+	cfg.Servers = []netip.Addr{Address}
+	if !slices.ContainsFunc(cfg.Options, isNdots) {
+		cfg.Options = append(slices.Clip(cfg.Options), "ndots:0")
 	}
-	if len(cfg.Options) > 0 {
-		options = slices.Clone(cfg.Options)
+	return formatResolvConf(cfg)
+}
+
+// HostResolvConf returns the resolv.conf of a sandbox on the host's network stack: the host's, with the settings of cfg
+// in place of its own.
+func HostResolvConf(cfg swarmnet.DNSConfig, hostResolv []byte) []byte {
+	if len(cfg.Servers)+len(cfg.Search)+len(cfg.Options) == 0 {
+		return hostResolv
 	}
-	if !slices.ContainsFunc(options, isNdots) {
-		options = append(options, "ndots:0")
+	servers, search, options := parseResolvConf(hostResolv)
+	return formatResolvConf(inherit(cfg, swarmnet.DNSConfig{Servers: servers, Search: search, Options: options}))
+}
+
+// inherit fills the empty settings of cfg with the host's.
+func inherit(cfg, host swarmnet.DNSConfig) swarmnet.DNSConfig {
+	if len(cfg.Servers) == 0 {
+		cfg.Servers = host.Servers
 	}
+	if len(cfg.Search) == 0 {
+		cfg.Search = host.Search
+	}
+	if len(cfg.Options) == 0 {
+		cfg.Options = host.Options
+	}
+	return cfg
+}
+
+func formatResolvConf(cfg swarmnet.DNSConfig) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "nameserver %s\n", Address)
-	if len(search) > 0 {
-		fmt.Fprintf(&b, "search %s\n", strings.Join(search, " "))
+	for _, s := range cfg.Servers {
+		writeLine(&b, "nameserver ", s.String())
 	}
-	fmt.Fprintf(&b, "options %s\n", strings.Join(options, " "))
+	writeLine(&b, "search ", slices.DeleteFunc(slices.Clone(cfg.Search), func(s string) bool { return s == "." })...)
+	writeLine(&b, "options ", cfg.Options...)
 	return b.Bytes()
+}
+
+// writeLine writes a line with the words, if there are any. It leaves out words with control characters, which could
+// begin another line. They may come from CNI plugins, or from specs that an older version has accepted.
+func writeLine(b *bytes.Buffer, start string, words ...string) {
+	words = slices.DeleteFunc(slices.Clone(words), func(w string) bool { return strings.ContainsFunc(w, unicode.IsControl) })
+	if len(words) > 0 {
+		fmt.Fprintf(b, "%s%s\n", start, strings.Join(words, " "))
+	}
+}
+
+// SearchDomains returns the search domains of a sandbox's resolv.conf that the server must try. There are none if
+// ndots is above 0, because all C libraries then search by themselves.
+func SearchDomains(resolvConf []byte) []string {
+	_, search, options := parseResolvConf(resolvConf)
+	if !slices.Contains(options, "ndots:0") {
+		return nil
+	}
+	return search
 }
 
 func isNdots(option string) bool { return strings.HasPrefix(option, "ndots:") }
 
-// HostUpstreams returns the name servers in a host's resolv.conf, without our own.
+// HostUpstreams returns the name servers in a host's resolv.conf, without our own. If the file names none, the
+// server is the host itself, as for the C library (resolv.conf(5)).
 func HostUpstreams(hostResolv []byte) []netip.AddrPort {
 	servers, _, _ := parseResolvConf(hostResolv)
+	if len(servers) == 0 {
+		servers = []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+	}
 	var out []netip.AddrPort
 	for _, s := range servers {
 		if s != Address {
@@ -79,20 +126,28 @@ ff02::2	ip6-allrouters
 // Hosts returns the hosts file of a sandbox (hosts(5)): the fixed names, the user's entries, and the hostname with
 // the sandbox's addresses.
 func Hosts(hostname string, addrs []netip.Addr, extra []swarmnet.HostEntry) []byte {
-	var b bytes.Buffer
-	b.WriteString(hostsHead)
-	for _, e := range extra {
-		if e.Addr.IsValid() {
-			fmt.Fprintf(&b, "%s\t%s\n", e.Addr, e.Name)
-		}
-	}
+	b := bytes.NewBuffer(AppendHosts([]byte(hostsHead), extra))
 	names := hostname
 	if short, _, ok := strings.Cut(hostname, "."); ok && short != "" {
 		names += " " + short
 	}
 	for _, a := range addrs {
 		if hostname != "" && a.IsValid() {
-			fmt.Fprintf(&b, "%s\t%s\n", a, names)
+			writeLine(b, a.String()+"\t", names)
+		}
+	}
+	return b.Bytes()
+}
+
+// AppendHosts appends the user's entries to a hosts file.
+func AppendHosts(file []byte, extra []swarmnet.HostEntry) []byte {
+	b := bytes.NewBuffer(file)
+	if len(file) > 0 && file[len(file)-1] != '\n' {
+		b.WriteByte('\n')
+	}
+	for _, e := range extra {
+		if e.Addr.IsValid() {
+			writeLine(b, e.Addr.WithZone("").String()+"\t", e.Name)
 		}
 	}
 	return b.Bytes()

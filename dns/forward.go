@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"sync"
@@ -20,12 +21,10 @@ const (
 // forward sends a query to the upstreams of the sandbox. It always returns a response.
 func (c *sandbox) forward(ctx context.Context, q *mdns.Msg) *mdns.Msg {
 	c.srv.stats.forwarded.Add(1)
-	var reply *mdns.Msg
-	switch {
-	case c.own != nil:
-		reply = c.own.ask(ctx, q, c.Upstreams)
-	case !c.attached.Load().internal:
-		reply = c.srv.host.ask(ctx, q, c.srv.cfg.Upstreams())
+	deadline := time.Now().Add(queryTimeout)
+	reply := c.askUpstreams(ctx, q)
+	if reply == nil || len(reply.Answer) == 0 {
+		reply = cmp.Or(c.search(ctx, q, deadline), reply)
 	}
 	if reply == nil {
 		c.srv.stats.failed.Add(1)
@@ -33,6 +32,18 @@ func (c *sandbox) forward(ctx context.Context, q *mdns.Msg) *mdns.Msg {
 	}
 	reply.Id, reply.Question, reply.Response, reply.Compress = q.Id, q.Question, true, true
 	return reply
+}
+
+// askUpstreams returns the response of the sandbox's upstreams, or nil. A sandbox without a way out gets NXDOMAIN,
+// because musl repeats its query after any other error until its timeout.
+func (c *sandbox) askUpstreams(ctx context.Context, q *mdns.Msg) *mdns.Msg {
+	switch {
+	case c.own != nil:
+		return c.own.ask(ctx, q, c.Upstreams)
+	case c.attached.Load().internal:
+		return newReply(q, mdns.RcodeNameError)
+	}
+	return c.srv.host.ask(ctx, q, c.srv.cfg.Upstreams())
 }
 
 // forwarder queries a set of upstreams. It caches their responses and remembers which of them fail.

@@ -127,9 +127,7 @@ func (c *sandbox) writePacket(q, reply *mdns.Msg, to net.Addr, buf []byte) []byt
 			size = max(size, int(opt.UDPSize()))
 		}
 	}
-	if len(reply.Answer)+len(reply.Ns)+len(reply.Extra) > 1 {
-		reply.Truncate(size)
-	}
+	reply.Truncate(size)
 	raw, err := reply.PackBuffer(buf[:cap(buf)])
 	if err != nil {
 		return buf

@@ -35,6 +35,8 @@ type Client struct {
 	// the sandbox.
 	Upstreams []netip.AddrPort
 	Dial      Dial
+	// Search are the domains in which the server looks for unknown names without a dot. See SearchDomains.
+	Search []string
 	// Internal means that no network of the sandbox has a gateway. Its queries are not forwarded to the host's name
 	// servers.
 	Internal bool

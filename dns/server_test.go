@@ -330,7 +330,7 @@ func TestSilentUpstreamIsQueriedLast(t *testing.T) {
 func TestInternalSandboxes(t *testing.T) {
 	host, inside := newUpstream(t, positive("192.0.2.1")), newUpstream(t, positive("10.0.1.99"))
 	c := serve(t, Client{Internal: true}, host)
-	if got := c.ask("example.com", mdns.TypeA); got != "SERVFAIL" || host.asked.Load() != 0 {
+	if got := c.ask("example.com", mdns.TypeA); got != "NXDOMAIN" || host.asked.Load() != 0 {
 		t.Errorf("got %q, and the host's upstream was asked %d times", got, host.asked.Load())
 	}
 	if got := c.ask("web", mdns.TypeA); got != "NOERROR 10.0.1.2" {

@@ -190,8 +190,8 @@ func TestE2EInternalNetworkQueriesNoUpstream(t *testing.T) {
 	if c.gateway("a") != "" {
 		t.Errorf("an internal network has the default route %s", c.gateway("a"))
 	}
-	if r := c.resolve("a", "far.example"); r.Rcode != "SERVFAIL" {
-		t.Errorf("inside alone: %+v, want SERVFAIL", r)
+	if r := c.resolve("a", "far.example"); r.Rcode != "NXDOMAIN" {
+		t.Errorf("inside alone: %+v, want NXDOMAIN", r)
 	}
 	if asked := upstream.asked("far.example."); len(asked) > 0 {
 		t.Errorf("the name leaked: %+v", asked)
@@ -199,7 +199,7 @@ func TestE2EInternalNetworkQueriesNoUpstream(t *testing.T) {
 	c.must("n1", "network", "connect", "outer", "a")
 	c.names("a", "far.example", "198.51.100.7")
 	c.must("n1", "network", "disconnect", "outer", "a")
-	if r := c.resolve("a", "far2.example"); r.Rcode != "SERVFAIL" || len(upstream.asked("far2.example.")) > 0 {
+	if r := c.resolve("a", "far2.example"); r.Rcode != "NXDOMAIN" || len(upstream.asked("far2.example.")) > 0 {
 		t.Errorf("inside alone again: %+v", r)
 	}
 	// A name server in a sandbox can be an upstream.
