@@ -63,6 +63,8 @@ func (b kernelBalancer) Held() []swarmnet.PortSpec {
 	return out
 }
 
+func (b kernelBalancer) Spared() []ingress.PortKey { return b.mesh.Spared() }
+
 func (b kernelBalancer) Degraded() []swarmnet.DegradedPort {
 	var out []swarmnet.DegradedPort
 	for k, why := range b.mesh.Degraded() {

@@ -365,3 +365,5 @@ func startAgentWith(t *testing.T, h *host, lb balancer, dir string, managers ...
 	t.Cleanup(stop)
 	return a, stop
 }
+
+func (f fakeBalancer) Spared() []ingress.PortKey { return nil }

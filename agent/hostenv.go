@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/hostport"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
@@ -69,6 +70,10 @@ func (a *Agent) PortHolder(p swarmnet.PortSpec) string {
 		who, _ := hostport.Find(p.Protocol, p.HostIP, p.Published)
 		switch {
 		case who.PID != 0 && who.PID != os.Getpid():
+			everywhere := !p.HostIP.IsValid() || p.HostIP.IsUnspecified()
+			if everywhere && len(hostport.OnlyLoopback(p.Protocol, p.Published)) > 0 {
+				return "" // the program keeps its addresses: see Spared
+			}
 			return who.String()
 		case a.holds(p) || who.PID != 0:
 			unseen = 0
@@ -94,6 +99,9 @@ const (
 func (a *Agent) holds(p swarmnet.PortSpec) bool {
 	return slices.ContainsFunc(a.parts.balancer.Held(), p.Clashes)
 }
+
+// Spared returns the published ports at each loopback address that is left to another program.
+func (a *Agent) Spared() []ingress.PortKey { return a.parts.balancer.Spared() }
 
 // RefusedQueries returns, for sandboxes and tasks of this node by name, the number of DNS queries that were refused
 // because too many were in flight.

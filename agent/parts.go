@@ -59,6 +59,8 @@ type balancer interface {
 	Mesh(ctx context.Context, m ingress.Mesh) error
 	// Held returns the published ports that this node has bound, in no particular order.
 	Held() []swarmnet.PortSpec
+	// Spared returns the published ports at each loopback address that is left to another program.
+	Spared() []ingress.PortKey
 	// Degraded returns the published ports that this node could not bind, with the reasons. They are ordered.
 	Degraded() []swarmnet.DegradedPort
 	// Remove removes the routing mesh from the host.

@@ -18,6 +18,9 @@ type Desired struct {
 	Networks []Network
 }
 
+// HostAddr is the host's address on its link to the fabric. Sandboxes reach their own host at it, on every node.
+const HostAddr = "169.254.77.1"
+
 // EntryMark is a bit of connection marks in the fabric. It is set if the connection arrived from the mesh of another
 // node.
 const EntryMark = 0x10000

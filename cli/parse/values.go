@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // Attachment parses a --network of a service: NETWORK[,alias=NAME…] or name=NETWORK,alias=NAME. The network is not
@@ -96,11 +97,15 @@ func Env(args []string, lookup func(string) (string, bool)) ([]string, error) {
 	return out, nil
 }
 
-// Host parses an entry of the hosts file: NAME:ADDRESS, like docker, or NAME=ADDRESS.
+// Host parses an entry of the hosts file: NAME:ADDRESS, like docker, or NAME=ADDRESS. The address host-gateway
+// stands for the host of the sandbox.
 func Host(flag, s string) (swarmnet.HostEntry, error) {
 	i := strings.IndexAny(s, ":=")
 	if i <= 0 {
 		return swarmnet.HostEntry{}, fmt.Errorf("--%s %q: NAME:ADDRESS is wanted", flag, s)
+	}
+	if s[i+1:] == "host-gateway" {
+		s = s[:i+1] + overlay.HostAddr
 	}
 	a, err := netip.ParseAddr(strings.Trim(s[i+1:], "[]"))
 	if err != nil {

@@ -52,6 +52,11 @@ func (h *Holder) Hold(ports []ingress.Port) ([]ingress.Port, error) {
 			k := p.Key()
 			if h.held[k] == nil {
 				sock, err := bind(k)
+				if errors.Is(err, syscall.EADDRINUSE) {
+					if sock = h.bindPartial(k); sock != nil {
+						err = nil
+					}
+				}
 				if err != nil {
 					h.degraded[k] = h.explain(k, err)
 					continue

@@ -30,6 +30,7 @@ type MeshApplier struct {
 type hostWant struct {
 	ports  []ingress.Port
 	called map[ingress.PortKey]uint16 // aliases of ports in the fabric
+	spared []ingress.PortKey          // see Holder.Spared
 }
 
 type fabricWant struct {
@@ -63,7 +64,7 @@ func (k *MeshApplier) Reconcile(ctx context.Context, m ingress.Mesh) (changes in
 	}
 	for _, step := range []func() (int, error){
 		func() (int, error) { return k.cfg.Balancer.Ports(ctx, k.cfg.FabricNS, k.cfg.FabricAddrs, inside) },
-		func() (int, error) { return k.ensureHost(ctx, hostWant{ports, called}) },
+		func() (int, error) { return k.ensureHost(ctx, hostWant{ports, called, k.sparedOf(ports)}) },
 		func() (int, error) { return k.forgetFlows(ctx, m, ports, own) },
 	} {
 		n, err := step()
@@ -105,7 +106,9 @@ func (k *MeshApplier) Held() []ingress.PortKey { return k.holder.Held() }
 
 func (k *MeshApplier) ensureHost(ctx context.Context, w hostWant) (changes int, err error) {
 	err = withKept(k.cfg.HostNS, k.cfg.Clocks, func(c *nft.Conn) error {
-		changes, err = k.host.ensure(ctx, c, w, restrictHost, func(w hostWant) []nft.Table { return []nft.Table{hostTable(k.cfg, w.ports, w.called)} })
+		changes, err = k.host.ensure(ctx, c, w, restrictHost, func(w hostWant) []nft.Table {
+			return []nft.Table{sparing(hostTable(k.cfg, w.ports, w.called), w.spared)}
+		})
 		return err
 	})
 	return changes, err
@@ -120,7 +123,7 @@ func restrictHost(a, b hostWant) (hostWant, hostWant) {
 			}
 		}
 	}
-	return hostWant{was, a.called}, hostWant{is, b.called}
+	return hostWant{was, a.called, a.spared}, hostWant{is, b.called, b.spared}
 }
 
 // ensureFabric updates the tables and routes of the fabric. If the kernel refuses a table, the other objects are

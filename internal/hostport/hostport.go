@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -117,4 +118,21 @@ func owner(sockets map[string]bool) Program {
 		}
 	}
 	return Program{}
+}
+
+// OnlyLoopback returns the addresses at which a port is bound in the network namespace of the calling thread, in order.
+// It returns nil if any of them is not a loopback address.
+func OnlyLoopback(proto swarmnet.Protocol, port uint16) []netip.Addr {
+	var out []netip.Addr
+	for s := range sockets("thread-self", proto) {
+		switch {
+		case s.port != port:
+		case !s.addr.IsLoopback():
+			return nil
+		default:
+			out = append(out, s.addr)
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return slices.Compact(out)
 }

@@ -39,7 +39,7 @@ func (u Uplink) fabric() []netip.Prefix { return []netip.Prefix{u.Fabric4, u.Fab
 // host.
 func DefaultUplink() Uplink {
 	return Uplink{
-		Host4: netip.MustParsePrefix("169.254.77.1/30"), Fabric4: netip.MustParsePrefix("169.254.77.2/30"),
+		Host4: netip.MustParsePrefix(overlay.HostAddr + "/30"), Fabric4: netip.MustParsePrefix("169.254.77.2/30"),
 		Host6: netip.MustParsePrefix("fd00:5377:6d00::1/126"), Fabric6: netip.MustParsePrefix("fd00:5377:6d00::2/126"),
 	}
 }
