@@ -367,3 +367,5 @@ func startAgentWith(t *testing.T, h *host, lb balancer, dir string, managers ...
 }
 
 func (f fakeBalancer) Spared() []ingress.PortKey { return nil }
+
+func (f fakeSandboxes) Leftovers() []driver.Leftover { return nil }

@@ -78,10 +78,13 @@ func (s kernelSandboxes) PruneAttachments(ctx context.Context, keep func(name st
 			continue
 		}
 		if err := s.cni.Detach(ctx, name); err != nil {
-			s.log.Warn("CNI plugins cannot take a sandbox off their network, trying again", "sandbox", swarmnet.ShortID(name), "err", err)
+			s.log.Debug("an attachment of CNI plugins is left", "sandbox", swarmnet.ShortID(name), "err", err)
 		}
 	}
 }
+
+// Leftovers implements sandboxes.
+func (s kernelSandboxes) Leftovers() []driver.Leftover { return s.cni.Leftovers() }
 
 // Restore implements sandboxes.
 func (s kernelSandboxes) Restore(ctx context.Context, name string, sockets *executor.Sockets) error {

@@ -108,6 +108,9 @@ func (a *Agent) pruneAttachments(ctx context.Context, wg *sync.WaitGroup) {
 	})
 }
 
+// Leftovers returns the attachments that plugins have failed to remove.
+func (a *Agent) Leftovers() []driver.Leftover { return a.parts.sandboxes.Leftovers() }
+
 // noGossip replaces the gossip on a node outside any cluster.
 type noGossip struct{}
 

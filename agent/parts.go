@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
@@ -75,6 +76,8 @@ type sandboxes interface {
 	List() ([]string, error)
 	// PruneParents removes the VLAN devices that were created for macvlan networks, except for those in parents.
 	PruneParents(ctx context.Context, parents []string) error
+	// Leftovers returns the attachments that plugins have failed to remove.
+	Leftovers() []driver.Leftover
 	// PruneAttachments removes the attachments of plugins for sandboxes that are not kept.
 	PruneAttachments(ctx context.Context, keep func(name string) bool)
 }

@@ -31,6 +31,7 @@ type RunningFacts struct {
 	Refused  map[string]uint64       // refused DNS queries by sandbox name
 	IPv6     bool                    // one of this node's own networks has IPv6
 	Balancer agent.Balancing
+	Objects  doctor.Objects
 	// ManagerErr is the reason why this node's manager has stopped for good. ManagerCure is the remedy.
 	ManagerErr, ManagerCure string
 	// Networks and Nodes are those of the cluster. They are empty on a worker.
@@ -88,6 +89,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 		f.Limits = &doctor.Limits{}
 		f.Limits.Missing, f.Limits.Cure = cgroup.Own().Missing()
 	}
+	f.Objects = running.Objects
 	f.Disks = disks(cfg, &unseen)
 	for _, p := range running.Degraded {
 		f.Degraded = append(f.Degraded, p.Why)
@@ -267,6 +269,7 @@ func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.Doct
 			running.agent = a
 		}
 	}
+	running.Objects = s.objectFacts(a)
 	if m := s.d.current(); m != nil && m.managerError() != nil {
 		running.ManagerErr, running.ManagerCure = m.managerError().Error(), m.managerCure()
 	}

@@ -97,6 +97,7 @@ type Facts struct {
 	Cert               *Cert
 	Managers           []Path
 	Nodes              []Path
+	Objects            Objects
 	// Skipped are the checks that were not possible, with the reasons.
 	Skipped []Finding
 }
@@ -168,6 +169,7 @@ func Examine(f Facts) []Finding {
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
 		subnets, bridgeNetfilter, disks, limits, clock, certificate, managers, nodes, pathMTU,
+		ambiguousNames, sparedPorts, leftovers,
 	} {
 		out = append(out, check(f)...)
 	}

@@ -57,3 +57,11 @@ func Capable(conf, capability string) bool {
 	}
 	return false
 }
+
+// Leftover is an attachment that a driver has failed to remove. Its addresses may still be allocated.
+type Leftover struct {
+	Sandbox  string // id
+	Why      string
+	Attempts int
+	File     string // its record; without it, the driver gives up
+}

@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/containernetworking/cni/libcni"
-	"github.com/containernetworking/cni/pkg/invoke"
 	"github.com/containernetworking/cni/pkg/types"
-	"github.com/containernetworking/cni/pkg/version"
 
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/nl"
@@ -34,9 +32,11 @@ type Config struct {
 // time for the same sandbox.
 type Driver struct {
 	cfg Config
+	now func() time.Time
 
 	mu      sync.Mutex
-	checked map[string]bool // attachments that this process has created or checked, by file
+	checked map[string]bool      // attachments that this process has created or checked, by file
+	failed  map[string]failedDel // by file
 }
 
 // New returns a driver. It calls no plugin yet.
@@ -44,12 +44,7 @@ func New(cfg Config) *Driver {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Driver{cfg: cfg, checked: map[string]bool{}}
-}
-
-// exec returns libcni's way to run plugins, except that their stderr becomes part of the error.
-func exec() invoke.Exec {
-	return &invoke.DefaultExec{RawExec: &invoke.RawExec{}, PluginDecoder: version.PluginDecoder{}}
+	return &Driver{cfg: cfg, now: time.Now, checked: map[string]bool{}, failed: map[string]failedDel{}}
 }
 
 func (d *Driver) lib(w driver.Wish) (*libcni.CNIConfig, *libcni.NetworkConfigList, error) {
@@ -178,7 +173,10 @@ func (d *Driver) note(r record) bool {
 // Keep removes the attachments of a sandbox for which wanted returns false.
 func (d *Driver) Keep(ctx context.Context, sandbox string, wanted func(ifname string, w driver.Wish) bool) error {
 	all, err := d.records(sandbox)
-	errs := []error{err}
+	errs, pause := []error{err}, mostPauseRunning
+	if wanted == nil {
+		pause = mostPause
+	}
 	for _, r := range all {
 		if wanted != nil && wanted(r.Interface, r.Wish) {
 			continue
@@ -186,7 +184,7 @@ func (d *Driver) Keep(ctx context.Context, sandbox string, wanted func(ifname st
 		p := plan.From(ctx)
 		p.Remove("link %s type cni network %s", r.Interface, r.Wish.Name)
 		if !p.IsDry() {
-			errs = append(errs, d.detach(ctx, r))
+			errs = append(errs, d.detachPaced(ctx, r, pause))
 		}
 	}
 	return errors.Join(errs...)
@@ -209,9 +207,17 @@ func (d *Driver) detach(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if err := lib.DelNetworkList(ctx, l, rt); err != nil {
-		return fmt.Errorf("network %s: %s", r.Wish.Name, oneLine(detailed(err)))
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			err = fmt.Errorf("its plugins took longer than %s: %w", callTimeout, err)
+		}
+		err = fmt.Errorf("network %s: %s", r.Wish.Name, oneLine(detailed(err)))
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			d.noteFailure(r, err)
+		}
+		return err
 	}
 	d.mu.Lock()
+	delete(d.failed, d.file(r.Sandbox, r.Interface))
 	delete(d.checked, d.file(r.Sandbox, r.Interface))
 	d.mu.Unlock()
 	return d.forget(r)

@@ -1,0 +1,56 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/ingress"
+)
+
+// Objects has a running daemon's facts about networks, services and sandboxes.
+type Objects struct {
+	// Names has their names by kind, such as "services".
+	Names map[string][]string
+	// Spared are the published ports at each loopback address that is left to another program.
+	Spared    []ingress.PortKey
+	Leftovers []driver.Leftover
+}
+
+// ambiguousNames reports names that differ only in case, which older versions have accepted.
+func ambiguousNames(f Facts) []Finding {
+	var out []Finding
+	for _, kind := range slices.Sorted(maps.Keys(f.Objects.Names)) {
+		seen := map[string]string{}
+		for _, name := range slices.Sorted(slices.Values(f.Objects.Names[kind])) {
+			if other, ok := seen[strings.ToLower(name)]; ok && other != name {
+				found := fmt.Sprintf("the %s %s and %s differ only in case, so DNS cannot tell them apart", kind, other, name)
+				out = append(out, Finding{"names", Wrong, found, "replace one of them by one with another name"})
+			}
+			seen[strings.ToLower(name)] = name
+		}
+	}
+	return out
+}
+
+func sparedPorts(f Facts) []Finding {
+	var out []Finding
+	for _, k := range f.Objects.Spared {
+		found := fmt.Sprintf("port %d/%s is not published on %s, where another program had it first", k.Published, k.Protocol, k.HostIP)
+		out = append(out, Finding{"loopback-ports", Note, found, ""})
+	}
+	return out
+}
+
+func leftovers(f Facts) []Finding {
+	var out []Finding
+	for _, l := range f.Objects.Leftovers {
+		out = append(out, Finding{"cni", Wrong,
+			fmt.Sprintf("the plugins fail to release sandbox %s (attempt %d): %s", swarmnet.ShortID(l.Sandbox), l.Attempts, l.Why),
+			"repair the plugin; once the sandbox is removed, the daemon retries within an hour and at its start. To give up: rm " + l.File})
+	}
+	return out
+}
