@@ -40,6 +40,9 @@ func (s *localServer) RestartSandbox(ctx context.Context, req *pb.StopSandboxReq
 		return nil, err
 	}
 	env.Busy = nil // it keeps its ports
+	if _, _, err := s.d.local.Read().Restart(string(was.ID), req.GetSignal(), grace, env); err != nil {
+		return nil, refusal(err) // before it drains
+	}
 	s.drain(ctx, string(was.ID))
 	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
 		next, was, err = st.Restart(string(was.ID), req.GetSignal(), grace, env)
@@ -53,6 +56,9 @@ func (s *localServer) RestartSandbox(ctx context.Context, req *pb.StopSandboxReq
 	})
 	if err != nil {
 		return nil, err
+	}
+	if now := s.d.local.Read().Sandboxes[was.ID]; now.Run > was.Run && now.Status.State == swarmnet.TaskRejected {
+		return nil, status.Error(codes.FailedPrecondition, now.Status.Err)
 	}
 	return s.get(ctx, string(was.ID))
 }

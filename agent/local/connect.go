@@ -138,6 +138,10 @@ func (s State) ForceDisconnect(ref, network string, env Env) (State, Sandbox, er
 }
 
 func (s State) disconnect(sb Sandbox, n swarmnet.Network, env Env) (State, Sandbox, error) {
+	if n.Spec.Driver == swarmnet.DriverNone && sb.Spec.Mode == swarmnet.ModeNone { // Docker demands this before a connect
+		sb.Spec.Mode, sb.Meta.UpdatedAt = swarmnet.ModeNetworks, env.Now
+		return s.withSandbox(sb), sb, nil
+	}
 	if err := s.mayMove(sb, n); err != nil {
 		return s, sb, err
 	}

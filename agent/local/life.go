@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/driver"
 )
 
 const (
@@ -28,16 +29,7 @@ func (s State) Start(ref string, env Env) (State, Sandbox, error) {
 	case sb.Active():
 		return s, sb, refuse(Refused, "sandbox %s is being stopped: try again in a moment", sb.Spec.Name)
 	}
-	if sb.Spec.Mode == swarmnet.ModeShared {
-		owner, ok := s.Sandboxes[sb.Spec.SharedWith]
-		switch {
-		case !ok:
-			return s, sb, refuse(Refused, "sandbox %s shares the network stack of a sandbox that is gone: make it anew", sb.Spec.Name)
-		case owner.State != swarmnet.SandboxRunning:
-			return s, sb, refuse(Refused, "sandbox %s shares the network stack of %s, which does not run: start that first", sb.Spec.Name, owner.Spec.Name)
-		}
-	}
-	if err := s.publishable(sb); err != nil {
+	if err := s.startable(sb, env); err != nil {
 		return s, sb, err
 	}
 	if sb.Ports, err = s.ports(sb, env); err != nil {
@@ -49,6 +41,27 @@ func (s State) Start(ref string, env Env) (State, Sandbox, error) {
 	sb.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: env.Now}
 	sb.Meta.UpdatedAt = env.Now
 	return s.withSandbox(sb), sb, nil
+}
+
+// startable returns an error if the sandbox's network stack could not be completed now.
+func (s State) startable(sb Sandbox, env Env) error {
+	if sb.Spec.Mode == swarmnet.ModeShared {
+		owner, ok := s.Sandboxes[sb.Spec.SharedWith]
+		switch {
+		case !ok:
+			return refuse(Refused, "sandbox %s shares the network stack of a sandbox that is gone: make it anew", sb.Spec.Name)
+		case owner.State != swarmnet.SandboxRunning:
+			return refuse(Refused, "sandbox %s shares the network stack of %s, which does not run: start that first", sb.Spec.Name, owner.Spec.Name)
+		}
+	}
+	for _, att := range sb.Spec.Networks {
+		if n := s.Networks[att.Network].Spec; n.Options[driver.Parent] != "" {
+			if err := checkParent(n, env); err != nil {
+				return refuse(Refused, "sandbox %s cannot start on network %s: %v", sb.Spec.Name, n.Name, err)
+			}
+		}
+	}
+	return s.publishable(sb)
 }
 
 // Drain marks a running sandbox that is about to be stopped. It gets no new connections of the service that it has
@@ -74,7 +87,7 @@ func (s State) Stop(ref, signal string, grace time.Duration) (State, Sandbox, er
 }
 
 // Restart requests the end of a sandbox's process like Stop, and then another start. A sandbox that is not active is
-// started.
+// started. If it could not start again, its process goes on.
 func (s State) Restart(ref, signal string, grace time.Duration, env Env) (State, Sandbox, error) {
 	sb, err := s.Sandbox(ref)
 	switch {
@@ -84,6 +97,9 @@ func (s State) Restart(ref, signal string, grace time.Duration, env Env) (State,
 		return s.Start(ref, env)
 	case sb.Removing:
 		return s, sb, refuse(Refused, "sandbox %s is being removed", sb.Spec.Name)
+	}
+	if err := s.startable(sb, env); err != nil {
+		return s, sb, err
 	}
 	sb.Wanted, sb.StopSignal, sb.StopGrace, sb.Again = false, signal, grace, true
 	return s.withSandbox(sb), sb, nil

@@ -39,7 +39,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	in.InBalancers = r.inBalancers(want, told, in.Workload)
 	if r.net != nil {
 		in.Network, in.NetworkFor, in.NetworkErr = r.net.state()
-		in.Network = in.Network && !want.Stack.Awaits
+		in.Network = in.Network && in.NetworkErr == nil && !want.Stack.Awaits // it may have broken since the last run
 		in.NetworkRefused = refusal(in.NetworkErr) != nil
 	}
 	if !want.Stack.Own() {
