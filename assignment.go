@@ -1,5 +1,7 @@
 package swarmnet
 
+import "time"
+
 // AssignmentSet has all data of the cluster that one node needs, at one revision: its tasks, their networks, and the
 // data for the routing mesh. It is complete, so the node removes everything that is not in it.
 type AssignmentSet struct {
@@ -31,6 +33,8 @@ type ClusterView struct {
 	Managers []string
 	// FeatureLevel is the cluster's feature level. See Cluster.
 	FeatureLevel uint32
+	// AddressRest is that of the ClusterSpec, or 0 if the manager is too old to tell.
+	AddressRest time.Duration
 }
 
 // PeerEndpoint is an endpoint with the data of its task that other nodes need.

@@ -68,6 +68,7 @@ type Agent struct {
 	planned                 swarmnet.AssignmentSet // used only by plan: the last result of withGivenUp
 	readings                changes.Log            // used only by plan
 	planner                 desired.Planner        // used only by plan
+	departures              ingress.Departures     // used only by plan
 	withoutBridge           int                    // used only by plan: tasks without an address on the bridge network
 	pruning                 atomic.Bool
 	mtu                     int          // of the underlay, as last read by plan; 0: not read yet
@@ -275,6 +276,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	fabric := a.fabric.Set(want.Overlay)
 	a.keepVNIs(want.Overlay)
 	a.parts.resolver.Update(reading)
+	a.departures.Step(reading, time.Now())
 	a.assign(ctx, tasks, set, want, look)
 	if look && r.Live {
 		a.prune(ctx, tasks, want)

@@ -17,6 +17,7 @@ func (a *Agent) assign(ctx context.Context, wg *sync.WaitGroup, set swarmnet.Ass
 			a.runners.Remove(ctx, wg, t.ID)
 			continue
 		}
+		t.Gone = a.departures.On(t.Lookup)
 		a.runners.Assign(ctx, wg, runner.Assignment{
 			Task: t, Revision: want.Revision, Env: environment(set, t.Task), Fabric: vnis != nil && hasAll(*vnis, t.Sandbox),
 		}, look)

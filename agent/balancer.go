@@ -53,6 +53,10 @@ func (b kernelBalancer) VIPs(ctx context.Context, netnsPath string, v ingress.VI
 	return err
 }
 
+func (b kernelBalancer) Refuse(ctx context.Context, netnsPath string, g ingress.Gone) error {
+	return b.vips.Refuse(ctx, netnsPath, g)
+}
+
 func (b kernelBalancer) Told() bool { return b.by.Told() }
 
 func (b kernelBalancer) Held() []swarmnet.PortSpec {

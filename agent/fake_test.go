@@ -369,3 +369,5 @@ func startAgentWith(t *testing.T, h *host, lb balancer, dir string, managers ...
 func (f fakeBalancer) Spared() []ingress.PortKey { return nil }
 
 func (f fakeSandboxes) Leftovers() []driver.Leftover { return nil }
+
+func (f fakeBalancer) Refuse(context.Context, string, ingress.Gone) error { return nil }

@@ -42,6 +42,8 @@ type Task struct {
 	// Ready means that the sandbox can be created: each network has its endpoint, addresses and VNI.
 	Ready bool
 	VIPs  ingress.VIPs
+	// Gone depends on earlier states, so Compute leaves it empty. See ingress.Departures.
+	Gone  ingress.Gone
 	Stack Stack
 	// Expected are the ports that will get connections: those of the task, and those of the service that it has
 	// joined.

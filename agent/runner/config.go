@@ -74,6 +74,8 @@ type Sandboxes interface {
 // Balancer applies the virtual addresses in sandboxes.
 type Balancer interface {
 	VIPs(ctx context.Context, netnsPath string, v ingress.VIPs) error
+	// Refuse makes a sandbox refuse new connections to addresses that have gone.
+	Refuse(ctx context.Context, netnsPath string, g ingress.Gone) error
 	// Told reports whether the kernel sends events for changes to the objects that VIPs creates.
 	Told() bool
 }

@@ -21,6 +21,7 @@ type netWant struct {
 	change  uint64
 	sandbox desired.Sandbox
 	vips    ingress.VIPs
+	gone    ingress.Gone
 }
 
 // network keeps the network namespace of a sandbox in its desired state.
@@ -31,11 +32,12 @@ type network struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
 
-	stale     atomic.Bool // the sandbox or the fabric has changed since the last check
-	ensured   netWant     // the last state that was applied, at ensuredAt
-	ensuredAt time.Time
-	quiet     bool // the last pass changed nothing
-	appliedAt *atomic.Int64
+	stale       atomic.Bool // the sandbox or the fabric has changed since the last check
+	ensured     netWant     // the last state that was applied, at ensuredAt
+	ensuredAt   time.Time
+	quiet       bool // the last pass changed nothing
+	refusesNone bool // the sandbox is known to refuse no addresses
+	appliedAt   *atomic.Int64
 
 	mu     sync.Mutex
 	since  time.Time // time of the first failure in a row
@@ -79,6 +81,9 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 		if there, _ := sandboxes.There(w.sandbox.Name); err != nil || !there {
 			return err
 		}
+		if err := n.cfg.Balancer.Refuse(ctx, sandboxes.Path(w.sandbox.Name), w.gone); err != nil {
+			return err
+		}
 		return n.cfg.Balancer.VIPs(ctx, sandboxes.Path(w.sandbox.Name), w.vips)
 	}
 	began := time.Now()
@@ -104,6 +109,9 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 		}
 		n.ensuredAt = time.Now()
 	}
+	if err := n.refuse(ctx, w); err != nil { // first, because a new backend may have an address that had gone
+		return err
+	}
 	if err := n.cfg.Balancer.VIPs(ctx, sandboxes.Path(w.sandbox.Name), w.vips); err != nil {
 		return err
 	}
@@ -113,6 +121,17 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	}
 	n.appliedAt.Store(began.UnixNano())
 	return nil
+}
+
+// refuse applies the addresses that have gone. Usually there are none, and the kernel is not asked.
+func (n *network) refuse(ctx context.Context, w netWant) error {
+	none := len(w.gone.Addrs) == 0
+	if none && n.refusesNone {
+		return nil
+	}
+	err := n.cfg.Balancer.Refuse(ctx, n.cfg.Sandboxes.Path(w.sandbox.Name), w.gone)
+	n.refusesNone = none && err == nil
+	return err
 }
 
 // restore gives the namespace of a sandbox its name again after it was unmounted. A new namespace instead would leave

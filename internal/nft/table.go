@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Family is the protocol family of a table (linux/netfilter.h).
@@ -40,6 +41,8 @@ type Set struct {
 	Verdict bool // whether it is a verdict map
 	// HostOrder means that the data is a number in the host's byte order. Only nft(8) needs this, to list it.
 	HostOrder bool
+	// Timeout is the time after which the kernel removes a new element of a set, or 0. It is not observed.
+	Timeout time.Duration
 	// typeOf has the observed sources.
 	typeOf string
 	// Elems has the data by key. Both have the kernel's register format: each field is padded to a multiple of 4

@@ -55,10 +55,13 @@ func attrs(b []byte, fn func(typ uint16, data []byte)) {
 	}
 }
 
-// flags returns the NFT_SET_* flags. A set that is not a map has none.
+// flags returns the NFT_SET_* flags.
 func (s Set) flags() uint32 {
 	if s.Verdict || s.Data.Len > 0 {
 		return unix.NFT_SET_MAP
+	}
+	if s.Timeout > 0 {
+		return unix.NFT_SET_TIMEOUT
 	}
 	return 0
 }
@@ -180,6 +183,9 @@ func elem(s Set, key, data string) []byte {
 			num(unix.NFTA_VERDICT_CODE, uint32(jump)), text(unix.NFTA_VERDICT_CHAIN, data))))
 	case s.Data.Len > 0:
 		return nest(unix.NFTA_LIST_ELEM, k, nest(unix.NFTA_SET_ELEM_DATA, attr(unix.NFTA_DATA_VALUE, []byte(data))))
+	case s.Timeout > 0:
+		ms := binary.BigEndian.AppendUint64(nil, uint64(s.Timeout.Milliseconds()))
+		return nest(unix.NFTA_LIST_ELEM, k, attr(unix.NFTA_SET_ELEM_TIMEOUT, ms))
 	}
 	return nest(unix.NFTA_LIST_ELEM, k)
 }

@@ -58,9 +58,9 @@ func create(chain nft.Chain) (*os.File, error) {
 	for began := time.Now(); ; time.Sleep(2 * time.Millisecond) {
 		old, err := c.Observe(nft.INet, tableName)
 		switch {
-		case err != nil:
+		case err != nil && !errors.Is(err, unix.ENOENT): // it may vanish while it is read
 			return nil, err
-		case old == nil:
+		case err == nil && old == nil:
 			return c.CreateOwned(nft.Table{Family: nft.INet, Name: tableName, Chains: []nft.Chain{chain}})
 		case time.Since(began) > releasedWithin:
 			return nil, fmt.Errorf("another resolver has the table %s: %w", tableName, unix.EADDRINUSE)

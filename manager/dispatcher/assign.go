@@ -102,7 +102,7 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 	c, _ := s.Cluster()
 	v := swarmnet.ClusterView{
 		ID: c.ID, Epoch: c.Epoch, DataPathPort: c.Spec.DataPathPort, GossipKeys: c.GossipKeys, RootCert: c.CA.RootCert,
-		FeatureLevel: c.FeatureLevel,
+		FeatureLevel: c.FeatureLevel, AddressRest: c.Spec.AddressRest,
 	}
 	for n := range s.Nodes() {
 		if n.RaftID != 0 && n.Description.APIAddr != "" {

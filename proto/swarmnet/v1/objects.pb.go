@@ -5092,7 +5092,9 @@ type ClusterView struct {
 	// HOST:PORT of the managers.
 	Managers []string `protobuf:"bytes,6,rep,name=managers,proto3" json:"managers,omitempty"`
 	// Cluster.feature_level.
-	FeatureLevel  uint32 `protobuf:"varint,7,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	FeatureLevel uint32 `protobuf:"varint,7,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	// ClusterSpec.address_rest.
+	AddressRest   *durationpb.Duration `protobuf:"bytes,8,opt,name=address_rest,json=addressRest,proto3" json:"address_rest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5174,6 +5176,13 @@ func (x *ClusterView) GetFeatureLevel() uint32 {
 		return x.FeatureLevel
 	}
 	return 0
+}
+
+func (x *ClusterView) GetAddressRest() *durationpb.Duration {
+	if x != nil {
+		return x.AddressRest
+	}
+	return nil
 }
 
 // SandboxSpec has the user's settings of a sandbox.
@@ -5940,7 +5949,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x02ca\x18\x06 \x01(\v2!.swarmnet.v1.CertificateAuthorityR\x02ca\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12-\n" +
 	"\rfeature_level\x18\b \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12+\n" +
-	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xf0\x01\n" +
+	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xae\x02\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -5949,7 +5958,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"gossipKeys\x12\x1b\n" +
 	"\troot_cert\x18\x05 \x01(\fR\brootCert\x12\x1a\n" +
 	"\bmanagers\x18\x06 \x03(\tR\bmanagers\x12#\n" +
-	"\rfeature_level\x18\a \x01(\rR\ffeatureLevel\"\xd1\x02\n" +
+	"\rfeature_level\x18\a \x01(\rR\ffeatureLevel\x12<\n" +
+	"\faddress_rest\x18\b \x01(\v2\x19.google.protobuf.DurationR\vaddressRest\"\xd1\x02\n" +
 	"\vSandboxSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04task\x18\x02 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\x12,\n" +
@@ -6286,25 +6296,26 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	58,  // 106: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
 	59,  // 107: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	58,  // 108: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	45,  // 109: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	15,  // 110: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	32,  // 111: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	31,  // 112: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	18,  // 113: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	62,  // 114: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	29,  // 115: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	31,  // 116: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	16,  // 117: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	53,  // 118: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	74,  // 119: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	74,  // 120: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	65,  // 121: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	23,  // 122: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	123, // [123:123] is the sub-list for method output_type
-	123, // [123:123] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	75,  // 109: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	45,  // 110: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	15,  // 111: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	32,  // 112: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	31,  // 113: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	18,  // 114: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	62,  // 115: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	29,  // 116: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	31,  // 117: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	16,  // 118: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	53,  // 119: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	74,  // 120: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	74,  // 121: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	65,  // 122: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	23,  // 123: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	124, // [124:124] is the sub-list for method output_type
+	124, // [124:124] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
