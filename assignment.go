@@ -44,6 +44,7 @@ type PeerEndpoint struct {
 	Slot     uint32
 	Desired  DesiredState
 	State    TaskState // last one reported to the managers
+	Hostname string    // of the task; empty: the default
 }
 
 // EmptyAssignmentSet returns a set without objects.
@@ -69,5 +70,6 @@ func (a AssignmentSet) IngressNetwork() (Network, bool) {
 
 // Equal reports whether two endpoints are equal in every field.
 func (e PeerEndpoint) Equal(f PeerEndpoint) bool {
-	return e.TaskName == f.TaskName && e.Slot == f.Slot && e.Desired == f.Desired && e.State == f.State && e.Endpoint.Equal(f.Endpoint)
+	return e.TaskName == f.TaskName && e.Slot == f.Slot && e.Desired == f.Desired && e.State == f.State &&
+		e.Hostname == f.Hostname && e.Endpoint.Equal(f.Endpoint)
 }

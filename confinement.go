@@ -149,7 +149,7 @@ func SysctlNamespace(key string) string {
 func (t Task) AgentLevel() uint32 {
 	s := t.Spec
 	if s.Resources != (TaskResources{}) || !s.Privileges.IsZero() || s.OOMScoreAdj != 0 ||
-		len(s.Ulimits) > 0 || len(s.Sysctls) > 0 || len(s.Mounts) > 0 {
+		len(s.Ulimits) > 0 || len(s.Sysctls) > 0 || len(s.Mounts) > 0 || OnHost(t.Networks) {
 		return 3
 	}
 	return 0

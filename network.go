@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 )
 
@@ -122,6 +123,14 @@ func (n Network) Allocated() bool { return n.VNI != 0 && (len(n.Subnets) > 0 || 
 
 // PredefinedNetworkID returns the id of a network that exists on every node. It is the same on all nodes.
 func PredefinedNetworkID(name string) NetworkID { return NetworkID(DeriveID("local network", name)) }
+
+// OnHost reports whether the networks of a service or task include the network host. Its tasks then use the network
+// stacks of their hosts and have no endpoints.
+func OnHost(networks []NetworkAttachment) bool {
+	return slices.ContainsFunc(networks, func(a NetworkAttachment) bool { return a.Network == hostNetwork })
+}
+
+var hostNetwork = PredefinedNetworkID(DriverHost)
 
 // HasNames reports whether members of the network can resolve each other's names. They cannot on the ingress network,
 // which only connects nodes, and on the predefined bridge.

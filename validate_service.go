@@ -57,7 +57,14 @@ func (s ServiceSpec) Validate() error {
 	if err := s.Rollback.validate(); err != nil {
 		return err
 	}
-	return s.Task.Validate()
+	if OnHost(s.Networks) && s.Task.hasNetSysctl() {
+		return errors.New("a net.* sysctl of a service on network host would change its hosts: leave it out, or choose another network")
+	}
+	sample := s.Task
+	if sample.Hostname = s.sampleHostname(); strings.Contains(sample.Hostname, "{{") {
+		return fmt.Errorf("host name %q has an unknown placeholder: there are %s", s.Task.Hostname, placeholders)
+	}
+	return sample.Validate()
 }
 
 // validateExternal checks the settings that are different for an external service, which has no tasks of its own.

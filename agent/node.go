@@ -40,8 +40,8 @@ func (a *Agent) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 
 // Attach requests an endpoint for a sandbox of this node on a network of the cluster. If service is not empty, the
 // sandbox joins that service.
-func (a *Agent) Attach(ctx context.Context, id swarmnet.TaskID, name string, att swarmnet.NetworkAttachment, service string) (session.Attachment, error) {
-	return a.session.Attach(ctx, id, name, att, service)
+func (a *Agent) Attach(ctx context.Context, id swarmnet.TaskID, name, hostname string, att swarmnet.NetworkAttachment, service string) (session.Attachment, error) {
+	return a.session.Attach(ctx, id, name, hostname, att, service)
 }
 
 // Detach releases such an endpoint. If network is empty, it releases all endpoints of the sandbox.
@@ -87,6 +87,9 @@ func asSandbox(set swarmnet.AssignmentSet, t swarmnet.Task, w executor.Status) s
 	sb := swarmnet.Sandbox{
 		ID: t.ID, Meta: t.Meta, Wanted: t.Wanted(), Status: t.Status, Started: w.StartedAt, Finished: w.EndedAt,
 		Spec: swarmnet.SandboxSpec{Name: t.Name(), Task: t.Spec, Networks: t.Attachments()},
+	}
+	if swarmnet.OnHost(t.Networks) {
+		sb.Spec.Mode, sb.Spec.Networks = swarmnet.ModeHost, nil
 	}
 	sb.Spec.Task.Labels = maps.Clone(t.Spec.Labels)
 	if sb.Spec.Task.Labels == nil {

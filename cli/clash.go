@@ -42,8 +42,8 @@ func (a *app) noteClashes(ctx context.Context, networks ...swarmnet.Network) {
 	}
 }
 
-// noteServiceClashes prints the clashes of a service's networks.
-func (a *app) noteServiceClashes(ctx context.Context, s swarmnet.ServiceSpec) {
+// noteServiceNetworks prints the limits of a service's networks: clashes, and a lack of IPv6.
+func (a *app) noteServiceNetworks(ctx context.Context, s swarmnet.ServiceSpec) {
 	set, err := a.networkSet(ctx)
 	if err != nil {
 		return
@@ -51,10 +51,16 @@ func (a *app) noteServiceClashes(ctx context.Context, s swarmnet.ServiceSpec) {
 	published := slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishIngress })
 	var on []swarmnet.Network
 	for _, n := range set.all {
-		named := slices.ContainsFunc(s.Networks, func(w swarmnet.NetworkAttachment) bool { return w.Network == n.ID || string(w.Network) == n.Spec.Name })
+		named := slices.ContainsFunc(s.Networks, func(w swarmnet.NetworkAttachment) bool {
+			found, err := set.find(string(w.Network))
+			return err == nil && found.ID == n.ID
+		})
 		if !n.local && (named || published && n.Spec.Ingress) {
 			on = append(on, n.Network)
 		}
+	}
+	if set.clusterErr == nil {
+		a.noteIPv4Only(s, on)
 	}
 	if len(on) > 0 {
 		a.noteClashes(ctx, on...)

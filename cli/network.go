@@ -102,8 +102,8 @@ func (a *app) createNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id str
 	}
 	overlay := s.Driver == swarmnet.DriverOverlay
 	for _, n := range set.all {
-		if n.Spec.Name == s.Name && n.local == overlay {
-			return "", fmt.Errorf("network %q exists already: %s %s, of %s: choose another name", s.Name, n.Spec.Driver, swarmnet.ShortID(n.ID), n.owner())
+		if strings.EqualFold(n.Spec.Name, s.Name) && n.local == overlay {
+			return "", fmt.Errorf("network %q exists already: %s %s, of %s: choose another name", n.Spec.Name, n.Spec.Driver, swarmnet.ShortID(n.ID), n.owner())
 		}
 	}
 	req := &pb.CreateNetworkRequest{Spec: wire.NetworkSpecToProto(s)}

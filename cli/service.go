@@ -56,13 +56,13 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			}
 			m, err := control.CreateService(cmd.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)})
 			if err != nil {
-				return err
+				return a.explainNodeNetwork(cmd.Context(), spec, err)
 			}
 			fmt.Fprintln(a.stdout, m.GetId())
 			if f.name == "" && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
-			a.noteServiceClashes(cmd.Context(), spec)
+			a.noteServiceNetworks(cmd.Context(), spec)
 			return a.wait(cmd.Context(), w, m)
 		}}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
@@ -255,6 +255,9 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			return err
 		}
 		fmt.Fprintln(a.stdout, args[0])
+		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && slices.ContainsFunc([]string{"publish-add", "network-add", "network-rm"}, cmd.Flags().Changed) {
+			a.noteServiceNetworks(cmd.Context(), spec)
+		}
 		return a.wait(cmd.Context(), w, m)
 	}}
 	f.addUpdate(cmd)

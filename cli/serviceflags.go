@@ -38,7 +38,7 @@ func (f *serviceFlags) add(cmd *cobra.Command) {
 	d := swarmnet.DefaultServiceSpec()
 	fl.Uint32Var(&f.replicas, "replicas", d.Replicas, "number of tasks")
 	fl.StringVar(&f.endpointMode, "endpoint-mode", "vip", "vip (one virtual address) or dnsrr (the addresses of all tasks)")
-	fl.StringVar(&f.hostname, "hostname", "", "hostname inside")
+	fl.StringVar(&f.hostname, "hostname", "", "hostname inside and on its networks; may contain placeholders such as {{.Task.Slot}}")
 	fl.StringVarP(&f.dir, "workdir", "w", "", "working directory of the command")
 	fl.StringVar(&f.stopSignal, "stop-signal", "", "signal that stops a task (default SIGTERM)")
 	fl.DurationVar(&f.grace, "stop-grace-period", d.Task.StopGracePeriod, "time between the stop signal and SIGKILL")
@@ -171,13 +171,13 @@ func (f *serviceFlags) addCreate(cmd *cobra.Command) {
 	fl.StringVar(&f.name, "name", "", "name of the service (default: a generated one)")
 	f.confine.addService(fl)
 	fl.StringVar(&f.mode, "mode", "replicated", "replicated, global or external")
-	fl.StringArrayVar(&f.networks, "network", nil, "network to join: NETWORK[,alias=NAME…]; repeatable")
+	fl.StringArrayVar(&f.networks, "network", nil, "network to join: NETWORK[,alias=NAME…], or host; repeatable")
 	fl.StringArrayVarP(&f.publish, "publish", "p", nil, "[PUB:]TARGET[/PROTO], or published=,target=,protocol=,mode=ingress|host,ip=; repeatable")
 	fl.StringArrayVar(&f.constraints, "constraint", nil, "condition on the nodes for tasks, such as node.labels.zone==a; repeatable")
 	fl.StringArrayVarP(&f.env, "env", "e", nil, "KEY=VALUE, or KEY to pass on its value from this environment; repeatable")
 	fl.StringArrayVarP(&f.labels, "label", "l", nil, "KEY=VALUE label of the service; repeatable")
 	fl.StringArrayVar(&f.taskLabels, "container-label", nil, "KEY=VALUE label of the tasks; repeatable")
-	fl.StringArrayVar(&f.hosts, "host", nil, "NAME:ADDRESS for the hosts file; repeatable (to choose a daemon, put --host before `service`)")
+	fl.StringArrayVar(&f.hosts, "host", nil, "NAME:ADDRESS or NAME:host-gateway for the hosts file; repeatable (to choose a daemon, put --host before `service`)")
 }
 
 func (f *serviceFlags) applyCreate(s *swarmnet.ServiceSpec, command []string) (err error) {

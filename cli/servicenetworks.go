@@ -1,9 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
@@ -13,7 +17,7 @@ import (
 func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm []string) error {
 	on := slices.Clone(s.Networks)
 	for _, ref := range rm {
-		n, err := a.network(ctx, ref)
+		n, err := a.serviceNetwork(ctx, ref)
 		if err != nil {
 			return err
 		}
@@ -28,8 +32,8 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm
 		return usageError{err}
 	}
 	for _, att := range atts {
-		n, err := a.network(ctx, string(att.Network))
-		if err != nil {
+		n, err := a.serviceNetwork(ctx, string(att.Network))
+		if err := cmp.Or(err, n.forServices()); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(on, func(o swarmnet.NetworkAttachment) bool { return o.Network == n.ID }) {
@@ -40,4 +44,60 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm
 	}
 	s.Networks = on
 	return nil
+}
+
+// serviceNetwork finds a network. It also finds the network host if the client asks a manager, which does not list it.
+func (a *app) serviceNetwork(ctx context.Context, ref string) (network, error) {
+	n, err := a.network(ctx, ref)
+	if err != nil && ref == swarmnet.DriverHost {
+		n.ID, n.Spec.Name, err = swarmnet.PredefinedNetworkID(ref), ref, nil
+	}
+	return n, err
+}
+
+// forServices returns an error for a network that users have made on this node. The managers do not know it.
+func (n network) forServices() error {
+	if !n.local || n.predefined() {
+		return nil
+	}
+	return fmt.Errorf("network %s is a %s network of this node alone, and tasks run on any node: use an overlay network, or host",
+		n.Spec.Name, n.Spec.Driver)
+}
+
+// explainNodeNetwork returns the managers' error for a new service, or a better one if it names a network of this node.
+func (a *app) explainNodeNetwork(ctx context.Context, s swarmnet.ServiceSpec, refusal error) error {
+	if status.Code(refusal) != codes.NotFound {
+		return refusal
+	}
+	for _, att := range s.Networks {
+		if n, err := a.network(ctx, string(att.Network)); err == nil && n.forServices() != nil {
+			return n.forServices()
+		}
+	}
+	return refusal
+}
+
+// noteIPv4Only prints a note if IPv6 clients cannot reach a service's published ports. on are its networks, with the
+// ingress network if it has a port there. Ports lead to the network with the tasks' default route.
+func (a *app) noteIPv4Only(s swarmnet.ServiceSpec, on []swarmnet.Network) {
+	if len(s.Ports) == 0 {
+		return
+	}
+	var way []swarmnet.Network
+	slices.SortFunc(on, func(a, b swarmnet.Network) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
+	if i := slices.IndexFunc(on, func(n swarmnet.Network) bool { return n.HasGateway() && !n.Spec.Ingress }); i >= 0 {
+		way = append(way, on[i])
+	}
+	if i := slices.IndexFunc(on, func(n swarmnet.Network) bool { return n.Spec.Ingress }); i >= 0 {
+		way = append(way, on[i])
+	}
+	if len(way) == 0 {
+		way = []swarmnet.Network{{Spec: swarmnet.NetworkSpec{Name: swarmnet.DriverBridge}}}
+	}
+	for _, n := range way {
+		if !n.Spec.IPv6 && !slices.ContainsFunc(n.Subnets, func(s swarmnet.Subnet) bool { return s.Prefix.Addr().Is6() }) {
+			fmt.Fprintf(a.stderr, "note: the published ports refuse IPv6 clients, because network %s was made without --ipv6\n", n.Spec.Name)
+			return
+		}
+	}
 }

@@ -29,7 +29,7 @@ func (s *localServer) connectTask(ctx context.Context, a *agent.Agent, task swar
 			return nil, status.Errorf(codes.AlreadyExists, "%s is on network %s already", task.Spec.Name, n.Spec.Name)
 		}
 	}
-	got, err := a.Attach(ctx, task.ID, taskOf(task), att, "")
+	got, err := a.Attach(ctx, task.ID, taskOf(task), "", att, "")
 	if err != nil {
 		return nil, refusal(err)
 	}

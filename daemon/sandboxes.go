@@ -109,7 +109,7 @@ func (s *localServer) attach(ctx context.Context, a *agent.Agent, id swarmnet.Ta
 	if s.d.current() == nil {
 		return session.Attachment{}, false, err
 	}
-	got, err := a.Attach(ctx, id, spec.Name, att, requestedService(spec))
+	got, err := a.Attach(ctx, id, spec.Name, spec.Task.Hostname, att, requestedService(spec))
 	return got, true, err
 }
 

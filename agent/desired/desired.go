@@ -115,6 +115,9 @@ func tasksOf(set swarmnet.AssignmentSet, local Local, fabric overlay.Desired, vi
 		if v, ok := set.Services[t.Member]; ok {
 			task.Expected = append(slices.Clip(task.Expected), v.Ports...)
 		}
+		if swarmnet.OnHost(t.Networks) {
+			task.Stack.Mode = swarmnet.ModeHost
+		}
 		switch stack := task.Stack; stack.Mode {
 		case swarmnet.ModeHost:
 			task.Ready = true

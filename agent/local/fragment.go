@@ -80,7 +80,9 @@ func (s State) Fragment(now time.Time) Fragment {
 			if state.Terminal() && !stack.Lent {
 				continue
 			}
-			f.Endpoints[ep.ID] = swarmnet.PeerEndpoint{Endpoint: ep, TaskName: sb.Spec.Name, Desired: t.Desired, State: state}
+			f.Endpoints[ep.ID] = swarmnet.PeerEndpoint{
+				Endpoint: ep, TaskName: sb.Spec.Name, Hostname: t.Spec.Hostname, Desired: t.Desired, State: state,
+			}
 		}
 	}
 	return f

@@ -141,16 +141,24 @@ func checkParent(spec swarmnet.NetworkSpec, env Env) error {
 // freeName returns an error if a network of this node or of its cluster has the name, with any driver.
 func (s State) freeName(name string, env Env) error {
 	for _, n := range s.Networks {
-		if n.Spec.Name == name {
-			return refuse(Exists, "network name %q is taken by a %s network of this node: choose another, or remove it with `swarmnet network rm %s`", name, n.Spec.Driver, name)
+		if strings.EqualFold(n.Spec.Name, name) {
+			return refuse(Exists, "network name %s is taken by a %s network of this node: choose another, or remove it with `swarmnet network rm %s`", spelled(name, n.Spec.Name), n.Spec.Driver, n.Spec.Name)
 		}
 	}
 	for _, n := range env.Cluster {
-		if n.Spec.Name == name {
-			return refuse(Exists, "network name %q is taken by the cluster's %s network: choose another", name, n.Spec.Driver)
+		if strings.EqualFold(n.Spec.Name, name) {
+			return refuse(Exists, "network name %s is taken by the cluster's %s network: choose another", spelled(name, n.Spec.Name), n.Spec.Driver)
 		}
 	}
 	return nil
+}
+
+// spelled quotes a name for an error. If it is taken in another case, it adds that spelling.
+func spelled(name, taken string) string {
+	if name == taken {
+		return fmt.Sprintf("%q", name)
+	}
+	return fmt.Sprintf("%q, which DNS cannot tell from %q,", name, taken)
 }
 
 // freeSwitch returns the lowest unused number of a switch.

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 	if spec.Name == "" {
 		spec.Name = s.ChooseName(id)
 	}
-	if err := s.nameFree(spec.Name); err != nil {
+	if err := s.nameFree(id, spec.Name); err != nil {
 		return s, Sandbox{}, err
 	}
 	sb := Sandbox{Sandbox: swarmnet.Sandbox{ID: id, Meta: swarmnet.Meta{CreatedAt: env.Now, UpdatedAt: env.Now}, Spec: spec}, StopGrace: -1}
@@ -32,10 +33,11 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 	return s, s.Sandboxes[id], nil
 }
 
-func (s State) nameFree(name string) error {
+// nameFree returns an error if another sandbox has the name, in any case, because DNS ignores case.
+func (s State) nameFree(id swarmnet.TaskID, name string) error {
 	for _, other := range s.Sandboxes {
-		if other.Spec.Name == name {
-			return refuse(Exists, "sandbox name %q is taken by %s: choose another, or remove that with `swarmnet rm %s`", name, swarmnet.ShortID(other.ID), name)
+		if taken := other.Spec.Name; other.ID != id && strings.EqualFold(taken, name) {
+			return refuse(Exists, "sandbox name %s is taken by %s: choose another, or remove that with `swarmnet rm %s`", spelled(name, taken), swarmnet.ShortID(other.ID), taken)
 		}
 	}
 	return nil
@@ -53,7 +55,7 @@ func (s State) Rename(ref, name string, env Env) (State, Sandbox, error) {
 	if name == sb.Spec.Name {
 		return s, sb, refuse(Exists, "sandbox %s has that name already", name)
 	}
-	if err := s.nameFree(name); err != nil {
+	if err := s.nameFree(sb.ID, name); err != nil {
 		return s, sb, err
 	}
 	for _, att := range sb.Spec.Networks {
@@ -105,7 +107,7 @@ func (s State) resolve(spec swarmnet.SandboxSpec, env Env) (swarmnet.SandboxSpec
 		}
 		spec.SharedWith = owner.ID
 	}
-	return spec, invalid(spec.Validate())
+	return spec, invalid(cmp.Or(spec.Validate(), spec.Task.ValidateResolver()))
 }
 
 // attachable returns a network that a sandbox may join: one of this node, or an attachable one of the cluster.

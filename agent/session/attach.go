@@ -35,10 +35,12 @@ type Attachment struct {
 // and the endpoint says whether it did. Attach returns when the assignment set contains the endpoint, or after
 // arrivalTimeout. A repeated call returns the same endpoint. Errors come from the managers, with their gRPC codes.
 // UNAVAILABLE means that no manager answered, so the endpoint may or may not exist.
-func (s *Session) Attach(ctx context.Context, sandbox swarmnet.TaskID, name string, a swarmnet.NetworkAttachment, service string) (Attachment, error) {
+func (s *Session) Attach(ctx context.Context, sandbox swarmnet.TaskID, name, hostname string, a swarmnet.NetworkAttachment, service string) (Attachment, error) {
 	var resp *pb.AttachResponse
 	err := s.ask(ctx, callTimeout, func(ctx context.Context, c pb.DispatcherClient) (err error) {
-		resp, err = c.Attach(ctx, &pb.AttachRequest{Sandbox: string(sandbox), Name: name, Attachment: wire.NetworkAttachmentToProto(a), Service: service})
+		resp, err = c.Attach(ctx, &pb.AttachRequest{
+			Sandbox: string(sandbox), Name: name, Hostname: hostname, Attachment: wire.NetworkAttachmentToProto(a), Service: service,
+		})
 		return err
 	})
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 //	_PORT._PROTO.tasks.SERVICE        SRV records of the ports: the usable tasks
 //	task name, 12-character task id,
 //	aliases of an endpoint            the endpoint's addresses, while its task exists
+//	hostname                          the same, unless it is one of the names above
 //
 // The names of a service exist until it is removed. So if it has no usable task, its name is not forwarded to an
 // upstream. Some networks have no names: see swarmnet.Network.HasNames.
@@ -29,6 +30,7 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 			r.zones[id] = newZone(n)
 		}
 	}
+	var named []swarmnet.PeerEndpoint
 	members := map[attachment][]swarmnet.PeerEndpoint{}
 	for _, id := range slices.Sorted(maps.Keys(set.Endpoints)) {
 		ep := set.Endpoints[id]
@@ -37,6 +39,9 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 			continue
 		}
 		z.addEndpoint(set.Services[ep.Service], ep, addresses(ep))
+		if ep.Hostname != "" {
+			named = append(named, ep)
+		}
 		if ep.Service != "" {
 			at := attachment{ep.Service, ep.Network}
 			members[at] = append(members[at], ep)
@@ -52,6 +57,7 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 			}
 		}
 	}
+	r.addHostnames(named)
 	return r
 }
 

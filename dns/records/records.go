@@ -77,6 +77,13 @@ type Answer struct {
 // Lookup resolves a name for a sandbox on the given networks. The first network that has the name takes precedence.
 // The name is lower case, without a final dot. NAME.NETWORK selects one of several networks that have NAME.
 func (r *Records) Lookup(networks []swarmnet.NetworkID, name string) (Answer, bool) {
+	if a, ok := r.lookup(networks, name); ok {
+		return a, true
+	}
+	return r.lookup(networks, hostKey+name)
+}
+
+func (r *Records) lookup(networks []swarmnet.NetworkID, name string) (Answer, bool) {
 	for _, id := range networks {
 		if z := r.zones[id]; z != nil {
 			if e := z.find(name); e != nil {

@@ -30,7 +30,7 @@ func (p *planner) services() {
 }
 
 func (p *planner) vips(v swarmnet.Service) ([]swarmnet.VIP, bool) {
-	if v.Spec.EndpointMode != swarmnet.EndpointVIP {
+	if v.Spec.EndpointMode != swarmnet.EndpointVIP || swarmnet.OnHost(v.Spec.Networks) {
 		return nil, true
 	}
 	var out []swarmnet.VIP

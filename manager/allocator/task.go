@@ -36,6 +36,9 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 	if !ok {
 		return nil, "its service does not exist"
 	}
+	if swarmnet.OnHost(t.Networks) {
+		return nil, ""
+	}
 	attached := t.Networks
 	if p.d.View().NeedsIngressEndpoint(v.Spec) {
 		ingress, ok := p.d.View().IngressNetwork()

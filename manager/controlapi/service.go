@@ -32,13 +32,34 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 		spec.Task.Health = &full
 	}
 	for i, a := range spec.Networks {
-		n, err := found(v.FindNetwork(string(a.Network)))
-		if err != nil {
+		if spec.Networks[i].Network, err = serviceNetwork(v, string(a.Network)); err != nil {
 			return spec, err
 		}
-		spec.Networks[i].Network = n.ID
+	}
+	// A stored spec may fail these checks. Its service can still be changed.
+	if err := spec.Task.ValidateResolver(); err != nil && (old == nil || old.Task.ValidateResolver() == nil) {
+		return spec, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if old == nil || !old.Task.HasPlaceholders() {
+		return found(spec, v.CheckPlaceholders(spec.Task))
 	}
 	return spec, nil
+}
+
+// serviceNetwork returns the id of a network for a service: one of the cluster, or the network host.
+func serviceNetwork(v *state.State, ref string) (swarmnet.NetworkID, error) {
+	is := func(name string) bool { return ref == name || ref == string(swarmnet.PredefinedNetworkID(name)) }
+	_, named := v.NetworkByName(ref)
+	n, r := v.FindNetwork(ref)
+	switch {
+	case !named && is(swarmnet.DriverHost):
+		return swarmnet.PredefinedNetworkID(swarmnet.DriverHost), nil
+	case r != nil && is(swarmnet.DriverBridge):
+		r.Message = "network bridge is another one on each node, so a service cannot name it: its tasks use it if it has no network"
+	case r != nil && is(swarmnet.DriverNone):
+		r.Message = "network none is for sandboxes of one node: give the service an internal overlay network to shut it in"
+	}
+	return found(n.ID, r)
 }
 
 func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest) (*pb.Service, error) {

@@ -20,7 +20,7 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	a := swarmnet.EmptyAssignmentSet()
 	a.Revision, a.Self, a.Cluster = s.Revision(), node, clusterView(s)
 	for t := range s.AssignedTasks(node) {
-		a.Tasks[t.ID] = t
+		a.Tasks[t.ID] = s.Expanded(t)
 		for e := range s.EndpointsByTask(t.ID) {
 			addNetwork(s, a, e.Network)
 		}
@@ -93,6 +93,7 @@ func peerEndpoint(s *state.State, e swarmnet.Endpoint) swarmnet.PeerEndpoint {
 	out := swarmnet.PeerEndpoint{Endpoint: e}
 	if t, ok := s.Task(e.Task); ok {
 		out.TaskName, out.Slot, out.Desired, out.State = t.Name(), t.Slot, t.Desired, t.Status.State
+		out.Hostname = s.Hostname(t)
 	}
 	return out
 }

@@ -35,6 +35,7 @@ func (c CreateAttachment) apply(x *tx) *Rejection {
 	case !there:
 		t = swarmnet.Task{ID: c.Sandbox, ServiceName: c.Name, Node: c.Node, Desired: swarmnet.DesireRunning,
 			Status: swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: x.m.At}}
+		t.Spec.Hostname = swarmnet.FitHostname(c.Hostname)
 	}
 	if t, r = x.join(t, n, c.Service); r != nil {
 		return r

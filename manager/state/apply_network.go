@@ -32,6 +32,9 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 		return reject(AlreadyExists, "network %s exists already, with id %s: choose another name", n.Spec.Name, swarmnet.ShortID(other)).
 			about(swarmnet.Network{ID: swarmnet.NetworkID(other), Spec: n.Spec}).field("name")
 	}
+	if r := x.checkCase(byNetworkName, "network", n.Spec.Name); r != nil {
+		return r
+	}
 	if other, ok := x.s.IngressNetwork(); ok && n.Spec.Ingress {
 		return reject(AlreadyExists, "network %s is the ingress network: remove it before making another", other.Spec.Name).about(other).field("ingress")
 	}

@@ -39,6 +39,9 @@ func (c CreateService) apply(x *tx) *Rejection {
 		return reject(AlreadyExists, "service %s exists already, with id %s: choose another name", v.Spec.Name, swarmnet.ShortID(other)).
 			about(swarmnet.Service{ID: swarmnet.ServiceID(other), Spec: v.Spec}).field("name")
 	}
+	if r := x.checkCase(byServiceName, "service", v.Spec.Name); r != nil {
+		return r
+	}
 	x.putService(v)
 	x.result.ID = string(v.ID)
 	return nil
@@ -47,6 +50,12 @@ func (c CreateService) apply(x *tx) *Rejection {
 func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Rejection {
 	if err := s.Validate(); err != nil {
 		return invalid(err)
+	}
+	if r := x.s.CheckPlaceholders(swarmnet.TaskSpec{Hostname: s.Task.Hostname}); r != nil {
+		return r // older managers refuse such a hostname, but accept any environment
+	}
+	if swarmnet.OnHost(s.Networks) {
+		return x.checkOnHost(s)
 	}
 	for _, a := range s.Networks {
 		n, r := x.network(a.Network)
@@ -64,6 +73,26 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 		return r
 	}
 	return x.checkPorts(id, s.Ports)
+}
+
+// checkOnHost refuses settings that a service on the network host cannot have.
+func (x *tx) checkOnHost(s swarmnet.ServiceSpec) *Rejection {
+	why := ""
+	switch {
+	case x.s.Level() < namesLevel:
+		return reject(FailedPrecondition, "%v", needsLevel("a service on network host", namesLevel, x.s.Level()))
+	case len(s.Networks) > 1:
+		why = "cannot be combined with another: it is all or nothing"
+	case len(s.Ports) > 0:
+		why = "needs no published ports, because the tasks listen on their hosts: leave them out"
+	case len(s.Networks[0].Aliases) > 0:
+		why = "has no names: leave the alias out"
+	case s.Mode == swarmnet.External:
+		why = "has no endpoints by which sandboxes could join an external service: use an attachable network"
+	default:
+		return nil
+	}
+	return reject(InvalidArgument, "network host %s", why).field("networks")
 }
 
 // checkPorts refuses ports that another service publishes. Services may share a port in host mode, because the

@@ -118,6 +118,9 @@ func (x *tx) checkEndpoints(t swarmnet.Task, endpoints []swarmnet.Endpoint) *Rej
 	if routes > 1 {
 		return reject(InvalidArgument, "task %s has one default route", t.Name())
 	}
+	if swarmnet.OnHost(t.Networks) {
+		return nil
+	}
 	for _, a := range t.Networks {
 		if !slices.ContainsFunc(endpoints, func(e swarmnet.Endpoint) bool { return e.Network == a.Network }) {
 			return reject(InvalidArgument, "task %s needs an endpoint on network %s", t.Name(), swarmnet.ShortID(a.Network))

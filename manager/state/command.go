@@ -205,6 +205,7 @@ type (
 		Node       swarmnet.NodeID
 		Attachment swarmnet.NetworkAttachment
 		Service    string
+		Hostname   string
 	}
 	// DrainAttachment removes a sandbox that has joined a service from all load balancers until the sandbox runs again.
 	// It does nothing if the sandbox has not joined a service.

@@ -2159,7 +2159,9 @@ type CreateAttachment struct {
 	Node       string             `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	Attachment *NetworkAttachment `protobuf:"bytes,4,opt,name=attachment,proto3" json:"attachment,omitempty"`
 	// Name or id of the external service that the sandbox joins. Empty: none.
-	Service       string `protobuf:"bytes,5,opt,name=service,proto3" json:"service,omitempty"`
+	Service string `protobuf:"bytes,5,opt,name=service,proto3" json:"service,omitempty"`
+	// Hostname of the sandbox. Empty: the default.
+	Hostname      string `protobuf:"bytes,6,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2225,6 +2227,13 @@ func (x *CreateAttachment) GetAttachment() *NetworkAttachment {
 func (x *CreateAttachment) GetService() string {
 	if x != nil {
 		return x.Service
+	}
+	return ""
+}
+
+func (x *CreateAttachment) GetHostname() string {
+	if x != nil {
+		return x.Hostname
 	}
 	return ""
 }
@@ -3114,7 +3123,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\">\n" +
 	"\x0eSetTaskMessage\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xae\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xd4\x01\n" +
 	"\x10CreateAttachment\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3122,7 +3131,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
 	"attachment\x18\x04 \x01(\v2\x1e.swarmnet.v1.NetworkAttachmentR\n" +
 	"attachment\x12\x18\n" +
-	"\aservice\x18\x05 \x01(\tR\aservice\"Z\n" +
+	"\aservice\x18\x05 \x01(\tR\aservice\x12$\n" +
+	"\bhostname\x18\x06 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\bhostname\"Z\n" +
 	"\x10RemoveAttachment\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +

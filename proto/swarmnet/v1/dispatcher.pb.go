@@ -34,7 +34,9 @@ type AttachRequest struct {
 	// Network and settings of the endpoint. Addresses that are not given are chosen.
 	Attachment *NetworkAttachment `protobuf:"bytes,3,opt,name=attachment,proto3" json:"attachment,omitempty"`
 	// Name or id of the external service that the sandbox joins if the service is on the network. Empty: none.
-	Service       string `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
+	Service string `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
+	// Hostname of the sandbox, which other members of the network resolve. Empty: the default.
+	Hostname      string `protobuf:"bytes,5,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +95,13 @@ func (x *AttachRequest) GetAttachment() *NetworkAttachment {
 func (x *AttachRequest) GetService() string {
 	if x != nil {
 		return x.Service
+	}
+	return ""
+}
+
+func (x *AttachRequest) GetHostname() string {
+	if x != nil {
+		return x.Hostname
 	}
 	return ""
 }
@@ -2112,14 +2121,15 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"\x97\x01\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"\xb3\x01\n" +
 	"\rAttachRequest\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12>\n" +
 	"\n" +
 	"attachment\x18\x03 \x01(\v2\x1e.swarmnet.v1.NetworkAttachmentR\n" +
 	"attachment\x12\x18\n" +
-	"\aservice\x18\x04 \x01(\tR\aservice\"(\n" +
+	"\aservice\x18\x04 \x01(\tR\aservice\x12\x1a\n" +
+	"\bhostname\x18\x05 \x01(\tR\bhostname\"(\n" +
 	"\fDrainRequest\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\"'\n" +
 	"\rDrainResponse\x12\x16\n" +

@@ -2302,7 +2302,9 @@ type PeerEndpoint struct {
 	// Task.desired.
 	Desired DesiredState `protobuf:"varint,4,opt,name=desired,proto3,enum=swarmnet.v1.DesiredState" json:"desired,omitempty"`
 	// Last state of the task that the managers know.
-	State         TaskState `protobuf:"varint,5,opt,name=state,proto3,enum=swarmnet.v1.TaskState" json:"state,omitempty"`
+	State TaskState `protobuf:"varint,5,opt,name=state,proto3,enum=swarmnet.v1.TaskState" json:"state,omitempty"`
+	// Hostname of the task, with its placeholders replaced. Empty: the default.
+	Hostname      string `protobuf:"bytes,6,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2370,6 +2372,13 @@ func (x *PeerEndpoint) GetState() TaskState {
 		return x.State
 	}
 	return TaskState_TASK_STATE_UNSPECIFIED
+}
+
+func (x *PeerEndpoint) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
 }
 
 // PortSpec is a published port.
@@ -5708,13 +5717,14 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\rdefault_route\x18\n" +
 	" \x01(\bR\fdefaultRoute\x12\x1a\n" +
 	"\bgateways\x18\v \x03(\fR\bgateways\x12(\n" +
-	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\xd5\x01\n" +
+	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\xf1\x01\n" +
 	"\fPeerEndpoint\x121\n" +
 	"\bendpoint\x18\x01 \x01(\v2\x15.swarmnet.v1.EndpointR\bendpoint\x12\x1b\n" +
 	"\ttask_name\x18\x02 \x01(\tR\btaskName\x12\x12\n" +
 	"\x04slot\x18\x03 \x01(\rR\x04slot\x123\n" +
 	"\adesired\x18\x04 \x01(\x0e2\x19.swarmnet.v1.DesiredStateR\adesired\x12,\n" +
-	"\x05state\x18\x05 \x01(\x0e2\x16.swarmnet.v1.TaskStateR\x05state\"\xf1\x01\n" +
+	"\x05state\x18\x05 \x01(\x0e2\x16.swarmnet.v1.TaskStateR\x05state\x12\x1a\n" +
+	"\bhostname\x18\x06 \x01(\tR\bhostname\"\xf1\x01\n" +
 	"\bPortSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x15.swarmnet.v1.ProtocolR\bprotocol\x12\x16\n" +

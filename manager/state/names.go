@@ -1,0 +1,49 @@
+package state
+
+import (
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// namesLevel is the feature level from which placeholders are replaced, services may use the network host, and names
+// must differ in more than case.
+const namesLevel = 3
+
+// checkCase refuses a name if an index has it in another case, because DNS would answer for both (RFC 4343).
+func (x *tx) checkCase(index int, kind, name string) *Rejection {
+	if x.s.Level() < namesLevel {
+		return nil
+	}
+	for other := range x.s.index[index].prefix("") {
+		if strings.EqualFold(other, name) {
+			return reject(AlreadyExists, "%s %s exists already, and DNS cannot tell %s from it: choose another name", kind, other, name).field("name")
+		}
+	}
+	return nil
+}
+
+// CheckPlaceholders refuses a spec with placeholders while some managers would not replace them.
+func (s *State) CheckPlaceholders(t swarmnet.TaskSpec) *Rejection {
+	if s.Level() < namesLevel && t.HasPlaceholders() {
+		return reject(FailedPrecondition, "%v", needsLevel("a placeholder", namesLevel, s.Level()))
+	}
+	return nil
+}
+
+// Expanded returns a task as its node runs it, with the placeholders replaced.
+func (s *State) Expanded(t swarmnet.Task) swarmnet.Task {
+	if n, ok := s.Node(t.Node); ok && s.Level() >= namesLevel {
+		t.Spec = t.SpecOn(n)
+	}
+	return t
+}
+
+// Hostname returns the hostname in the spec of Expanded.
+func (s *State) Hostname(t swarmnet.Task) string {
+	if t.Spec.Hostname == "" {
+		return ""
+	}
+	n, _ := s.Node(t.Node)
+	return t.HostnameOn(n)
+}

@@ -1,0 +1,111 @@
+package swarmnet
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The hostname, the environment and the labels of a service's tasks may contain placeholders, written like those of
+// Docker. They are not Go templates: all other text stays as it is, so that a variable can hold a program's own
+// template.
+const placeholders = "{{.Service.ID}}, {{.Service.Name}}, {{.Task.ID}}, {{.Task.Name}}, {{.Task.Slot}}, " +
+	"{{.Node.ID}}, {{.Node.Hostname}}, {{.Node.Platform.OS}} and {{.Node.Platform.Architecture}}"
+
+// placeholder returns the value of a placeholder for the task on its node.
+func (t Task) placeholder(name string, on Node) (string, bool) {
+	switch name {
+	case ".Service.ID":
+		return string(t.Service), true
+	case ".Service.Name":
+		return t.ServiceName, true
+	case ".Task.ID":
+		return string(t.ID), true
+	case ".Task.Name":
+		return t.Name(), true
+	case ".Task.Slot":
+		if t.Slot == 0 { // a global service, as in the task's name
+			return string(t.Node), true
+		}
+		return strconv.FormatUint(uint64(t.Slot), 10), true
+	case ".Node.ID":
+		return string(t.Node), true
+	case ".Node.Hostname":
+		return on.Description.Hostname, true
+	case ".Node.Platform.OS":
+		return on.Description.OS, true
+	case ".Node.Platform.Architecture":
+		return on.Description.Arch, true
+	}
+	return "", false
+}
+
+// expand returns the text with its placeholders replaced.
+func (t Task) expand(text string, on Node) string {
+	if !strings.Contains(text, "{{") {
+		return text
+	}
+	var out strings.Builder
+	for piece := range strings.SplitAfterSeq(text, "}}") {
+		if i := strings.LastIndex(piece, "{{"); i >= 0 && strings.HasSuffix(piece, "}}") {
+			if value, ok := t.placeholder(strings.Trim(piece[i+2:len(piece)-2], " "), on); ok {
+				piece = piece[:i] + value
+			}
+		}
+		out.WriteString(piece)
+	}
+	return out.String()
+}
+
+// HasPlaceholders reports whether the hostname, the environment or a label contains a placeholder.
+func (t TaskSpec) HasPlaceholders() bool {
+	has := func(text string) bool { return Task{}.expand(text, Node{}) != text }
+	for _, value := range t.Labels {
+		if has(value) {
+			return true
+		}
+	}
+	return has(t.Hostname) || slices.ContainsFunc(t.Env, has)
+}
+
+// HostnameOn returns the hostname of the task's spec, with the placeholders replaced for its node.
+func (t Task) HostnameOn(n Node) string { return FitHostname(t.expand(t.Spec.Hostname, n)) }
+
+// SpecOn returns the task's spec with all placeholders replaced for its node.
+func (t Task) SpecOn(n Node) TaskSpec {
+	s := t.Spec
+	if !s.HasPlaceholders() {
+		return s
+	}
+	s.Hostname, s.Env, s.Labels = t.HostnameOn(n), slices.Clone(s.Env), maps.Clone(s.Labels)
+	for i, e := range s.Env {
+		s.Env[i] = t.expand(e, n)
+	}
+	for name, value := range s.Labels {
+		s.Labels[name] = t.expand(value, n)
+	}
+	return s
+}
+
+// FitHostname returns a text as a valid hostname, or an empty one. It replaces other characters by '-', and cuts the
+// name to 63 characters.
+func FitHostname(s string) string {
+	s = strings.Map(func(c rune) rune {
+		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '_' || c == '.' {
+			return c
+		}
+		return '-'
+	}, s)
+	return strings.Trim(s[:min(len(s), 63)], "-_.")
+}
+
+// sampleHostname returns the hostname that a task of the service could get, before FitHostname.
+func (s ServiceSpec) sampleHostname() string {
+	id := DeriveID("sample")
+	t := Task{ID: TaskID(id), Service: ServiceID(id), ServiceName: s.Name, Node: NodeID(id)}
+	if s.Mode == Replicated {
+		t.Slot = max(1, s.Replicas)
+	}
+	return t.expand(s.Task.Hostname, Node{Description: NodeDescription{Hostname: "node", OS: "linux", Arch: "amd64"}})
+}
