@@ -338,3 +338,15 @@ func TestE2ECNIAfterDaemonAndPowerFailure(t *testing.T) {
 	c.must("n1", "rm", "-f", "a", "b")
 	released(t, rec)
 }
+
+func TestE2ECNIDoctorTellsOfFailingDel(t *testing.T) {
+	t.Parallel()
+	c, rec := plugged(t)
+	c.box("a", "--network", "mynet")
+	rec.Fail("DEL")
+	c.must("n1", "rm", "-f", "a")
+	c.must("n1", "network", "rm", "mynet")
+	if r, err := c.Run(t.Context(), "n1", "swarmnet", "doctor"); r.Code != 1 || !strings.Contains(r.Stdout, "fail to release") {
+		t.Errorf("%+v %v", r, err)
+	}
+}

@@ -264,4 +264,8 @@ func TestE2ENetworkNone(t *testing.T) {
 	if c.gateway("a") == "" {
 		t.Error("once connected it has no default route")
 	}
+	c.box("b", "--network", "none")
+	c.must("n1", "network", "disconnect", "none", "b")
+	c.must("n1", "network", "connect", "mynet", "b")
+	c.resolvesIn("b", "a", c.addr("a", "mynet"))
 }

@@ -46,3 +46,25 @@ func TestE2EMacvlan(t *testing.T) {
 		c.must("n1", "network", "rm", "m")
 	}
 }
+
+func TestE2ERestartChecksFirst(t *testing.T) {
+	t.Parallel()
+	c := hosts(t, 1)
+	ip := func(args string) {
+		if r, err := c.Run(t.Context(), "n1", strings.Fields("ip link "+args)...); err != nil || r.Code != 0 {
+			t.Fatalf("%+v %v", r, err)
+		}
+	}
+	ip("add lan0 up type veth peer name lan1")
+	ip("set lan1 up")
+	c.must("n1", "network", "create", "-d", "macvlan", "--opt", "parent=lan0", "--subnet", "10.9.0.0/24", "lan")
+	c.box("wired", "--network", "lan")
+	c.box("owner")
+	c.box("sharer", "--network", "container:owner")
+	ip("delete lan0")
+	c.must("n1", "rm", "-f", "owner")
+	for name, why := range map[string]string{"wired": "lan0", "sharer": "gone"} {
+		c.refused("n1", 1, []string{name, why}, "restart", "-t", "0", name)
+		c.inside(name, "true")
+	}
+}

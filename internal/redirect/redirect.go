@@ -25,7 +25,7 @@ const (
 	port      = 60
 	tableName = "swarmnet_resolver"
 	// releasedWithin bounds the wait for the table of the sandbox's previous resolver.
-	releasedWithin = 5 * time.Second
+	releasedWithin = 3 * time.Second
 )
 
 // Resolver redirects queries for the address asked, in the network namespace of the calling thread. It returns the
