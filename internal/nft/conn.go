@@ -34,8 +34,14 @@ func Open(ns *netns.Handle) (*Conn, error) { return OpenWith(ns, &Clocks{}) }
 
 // OpenWith opens a connection to the namespace. Memos are valid as long as the clocks. Connections with the same
 // clocks know each other's changes.
-func OpenWith(ns *netns.Handle, clocks *Clocks) (*Conn, error) {
-	nc, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{NetNS: ns.FD()})
+func OpenWith(ns *netns.Handle, clocks *Clocks) (*Conn, error) { return open(ns.FD(), clocks) }
+
+// OpenHere opens a connection to the namespace of the calling thread. Unlike Open, it also works while /proc is that of
+// another pid namespace.
+func OpenHere() (*Conn, error) { return open(0, &Clocks{}) }
+
+func open(nsFD int, clocks *Clocks) (*Conn, error) {
+	nc, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{NetNS: nsFD})
 	if err != nil {
 		return nil, fmt.Errorf("cannot open nfnetlink: %w", err)
 	}

@@ -12,11 +12,11 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
 )
 
@@ -35,22 +35,23 @@ func Resolver(asked netip.AddrPort) (netip.AddrPort, *os.File, error) {
 	to := netip.AddrPortFrom(asked.Addr(), port)
 	for _, chain := range []nft.Chain{rewriting(asked, to), translating(asked, to)} {
 		keep, err := create(chain)
-		if err == nil || errors.Is(err, unix.EADDRINUSE) {
+		if !unsupported(err) {
 			return to, keep, err
 		}
 	}
 	return asked, nil, nil
 }
 
+// unsupported reports whether the kernel lacks or forbids a part of the table.
+func unsupported(err error) bool {
+	return slices.ContainsFunc([]error{unix.EPERM, unix.EINVAL, unix.ENOENT, unix.EOPNOTSUPP, unix.EPROTONOSUPPORT},
+		func(e error) bool { return errors.Is(err, e) })
+}
+
 // create creates the table with one chain. Each attempt has its own connection, because a refused transaction may
 // leave unread replies.
 func create(chain nft.Chain) (*os.File, error) {
-	ns, err := netns.Current()
-	if err != nil {
-		return nil, err
-	}
-	defer ns.Close()
-	c, err := nft.Open(ns)
+	c, err := nft.OpenHere()
 	if err != nil {
 		return nil, err
 	}
