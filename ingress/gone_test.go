@@ -29,6 +29,7 @@ func TestDepartures(t *testing.T) {
 		set.Cluster.AddressRest = 5 * time.Minute
 		for _, driver := range []string{swarmnet.DriverOverlay, swarmnet.DriverMacvlan} {
 			n := swarmnet.Network{ID: swarmnet.NetworkID(driver), VNI: 1, Spec: swarmnet.NetworkSpec{Driver: driver}}
+			n.Subnets = []swarmnet.Subnet{{Prefix: netip.MustParsePrefix("10.0.0.0/24")}}
 			set.Networks[n.ID] = n
 			for _, last := range step.members {
 				ep := swarmnet.Endpoint{ID: swarmnet.EndpointID(fmt.Sprint(driver, last)), Network: n.ID, Service: "web"}

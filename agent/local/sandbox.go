@@ -20,7 +20,7 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 	if spec.Name == "" {
 		spec.Name = s.ChooseName(id)
 	}
-	if err := s.nameFree(id, spec.Name); err != nil {
+	if err := s.nameFree("", spec.Name); err != nil {
 		return s, Sandbox{}, err
 	}
 	sb := Sandbox{Sandbox: swarmnet.Sandbox{ID: id, Meta: swarmnet.Meta{CreatedAt: env.Now, UpdatedAt: env.Now}, Spec: spec}, StopGrace: -1}
@@ -33,7 +33,7 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 	return s, s.Sandboxes[id], nil
 }
 
-// nameFree returns an error if another sandbox has the name, in any case, because DNS ignores case.
+// nameFree returns an error if a sandbox other than id has the name, in any case, because DNS ignores case.
 func (s State) nameFree(id swarmnet.TaskID, name string) error {
 	for _, other := range s.Sandboxes {
 		if taken := other.Spec.Name; other.ID != id && strings.EqualFold(taken, name) {

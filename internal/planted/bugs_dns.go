@@ -4,8 +4,8 @@ package main
 func dnsBugs() []Bug {
 	return []Bug{{
 		Name: "dns-internal-asks-outside", File: "dns/forward.go",
-		Old:  "	case !c.attached.Load().internal:",
-		New:  "	default:",
+		Old:  "	case c.attached.Load().internal:",
+		New:  "	case false:",
 		Test: Test{"dns", "TestInternalSandboxes"},
 		Why:  "A sandbox on internal networks only tells the world what it looks for.",
 	}, {
