@@ -13,7 +13,7 @@ import (
 // silently lose the fields that it does not know.
 func levelOf(t swarmnet.TaskSpec) uint32 {
 	level := swarmnet.Task{Spec: t}.AgentLevel()
-	if len(t.Placement.Spread) > 0 || t.Health != nil && t.Health.ReportOnly {
+	if len(t.Placement.Spread) > 0 || t.Health != nil && t.Health.ReportOnly || t.HasPlaceholders() {
 		return max(level, 3)
 	}
 	return level

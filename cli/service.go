@@ -255,7 +255,8 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			return err
 		}
 		fmt.Fprintln(a.stdout, args[0])
-		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && slices.ContainsFunc([]string{"publish-add", "network-add", "network-rm"}, cmd.Flags().Changed) {
+		moved := slices.ContainsFunc([]string{"publish-add", "network-add", "network-rm"}, cmd.Flags().Changed)
+		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && moved && !w.quiet {
 			a.noteServiceNetworks(cmd.Context(), spec)
 		}
 		return a.wait(cmd.Context(), w, m)

@@ -52,7 +52,7 @@ func TestE2ENameServerInASandbox(t *testing.T) {
 	sh("run -d --name ns --network one -p 53:53 -p 53:53/udp -- swarmnet probe nameserver who.example=198.51.100.2")
 	c.box("sidecar", "--network", "container:ns")
 	c.box("other", "--network", "one")
-	for _, change := range []string{"ps", "restart -t 0 ns stub", "exec ns -- nft flush ruleset"} {
+	for _, change := range []string{"ps", "restart -t 0 ns", "restart -t 0 stub", "exec ns -- nft flush ruleset"} {
 		if _, err := exec.LookPath("nft"); err != nil && strings.Contains(change, "nft") {
 			continue
 		}

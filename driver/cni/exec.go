@@ -18,6 +18,8 @@ import (
 const (
 	// outputWait bounds the wait for the output of a plugin that has ended. Its children may keep the pipes open.
 	outputWait = 2 * time.Second
+	// mostOutput is the number of octets that an error quotes from the end of a plugin's output.
+	mostOutput = 500
 	// busyPause is the time between two attempts to run a plugin whose file is being written.
 	busyPause = 100 * time.Millisecond
 )
@@ -56,7 +58,7 @@ func pluginError(err error, stdout, stderr []byte) error {
 		return &printed
 	}
 	if output := bytes.TrimSpace(append(stdout, stderr...)); len(output) > 0 {
-		return fmt.Errorf("%w: %.500q", err, output)
+		return fmt.Errorf("%w: %q", err, output[max(0, len(output)-mostOutput):])
 	}
 	return err
 }
