@@ -279,7 +279,9 @@ func eachTable(fn func(*nftables.Conn, *nftables.Table) error) error {
 	}
 	tables, err := c.ListTables()
 	for _, t := range tables {
-		err = errors.Join(err, fn(c, t))
+		if t.Name != "swarmnet_resolver" { // the kernel lets only its owner change it
+			err = errors.Join(err, fn(c, t))
+		}
 	}
 	return errors.Join(err, c.Flush())
 }

@@ -209,7 +209,7 @@ func (m *iron) stacks() (out []string, _ error) {
 				if err != nil {
 					return err
 				}
-				bound += bytes.Count(b, []byte(" 0B00007F:0035 00000000:0000"))
+				bound += bytes.Count(b, []byte(" 0B00007F:003C 00000000:0000"))
 			}
 			return nil
 		})

@@ -32,5 +32,6 @@ func (c *Conn) CreateOwned(t Table) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.changed = false // Close need not go into the background: only the last copy waits
 	return os.NewFile(uintptr(dup), t.Name), nil
 }

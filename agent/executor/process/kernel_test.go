@@ -287,7 +287,7 @@ func TestKernelOutlivesTheDaemon(t *testing.T) {
 	if n, err := query.Read(buf); err != nil || string(buf[:n]) != "10.0.0.2" {
 		t.Errorf("answer %q, %v", buf[:n], err)
 	}
-	if socks.TCP.Addr().String() != dnsAddr.String() {
+	if socks.TCP.Addr().String() != socks.UDP.LocalAddr().String() {
 		t.Errorf("the listener is at %s", socks.TCP.Addr())
 	}
 
