@@ -68,7 +68,7 @@ e2e-long: build $(CNI)/stamp $(if $(HISTORY),$(OLD)) $(if $(shell command -v npm
 	NODE_PATH=$(NODE)/node_modules $(E2E) -run '^($(subst $() ,|,$(LONG)))$$' ./lab ./e2e
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
-ENGINES := busybox-static containerd runc
+ENGINES := busybox-static containerd docker-registry openssl runc
 e2e-containers: build
 	.ci/install $(ENGINES)
 	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' ./e2e

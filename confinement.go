@@ -104,14 +104,15 @@ func CapabilitySet(names []string) (set uint64) {
 type MountType uint8
 
 const (
-	MountTmpfs MountType = iota // an empty file system in memory, which ends with the task
-	MountBind                   // a file or directory of the node
+	MountTmpfs  MountType = iota // an empty file system in memory, which ends with the task
+	MountBind                    // a file or directory of the node
+	MountVolume                  // a named directory that the node keeps for containers
 )
 
 // Mount is a file system that only one task sees.
 type Mount struct {
 	Type     MountType
-	Source   string // MountBind only
+	Source   string // the path for MountBind, the name for MountVolume
 	Target   string
 	ReadOnly bool
 	Tmpfs    TmpfsOptions // MountTmpfs only
@@ -149,7 +150,8 @@ func SysctlNamespace(key string) string {
 func (t Task) AgentLevel() uint32 {
 	s := t.Spec
 	if s.Resources != (TaskResources{}) || !s.Privileges.IsZero() || s.OOMScoreAdj != 0 ||
-		len(s.Ulimits) > 0 || len(s.Sysctls) > 0 || len(s.Mounts) > 0 || OnHost(t.Networks) {
+		len(s.Ulimits) > 0 || len(s.Sysctls) > 0 || len(s.Mounts) > 0 || OnHost(t.Networks) ||
+		s.Container != nil || s.Health != nil && s.Health.HTTPPath != "" {
 		return 3
 	}
 	return 0

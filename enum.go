@@ -40,7 +40,8 @@ var (
 	restartNames       = enum{"any", "on-failure", "none"}
 	networkModeNames   = enum{"networks", "none", "host", "container"}
 	sandboxStateNames  = enum{"created", "running", "restarting", "exited"}
-	mountTypeNames     = enum{"tmpfs", "bind"}
+	mountTypeNames     = enum{"tmpfs", "bind", "volume"}
+	pullPolicyNames    = enum{"missing", "always", "never"}
 	healthStateNames   = enum{"none", "starting", "healthy", "unhealthy"}
 )
 
@@ -60,7 +61,12 @@ func (v RestartCondition) String() string { return restartNames.name(int(v)) }
 func (v NetworkMode) String() string      { return networkModeNames.name(int(v)) }
 func (v SandboxState) String() string     { return sandboxStateNames.name(int(v)) }
 func (v MountType) String() string        { return mountTypeNames.name(int(v)) }
+func (v PullPolicy) String() string       { return pullPolicyNames.name(int(v)) }
 func (v HealthState) String() string      { return healthStateNames.name(int(v)) }
+
+func ParsePullPolicy(s string) (PullPolicy, error) {
+	return parseEnum[PullPolicy](pullPolicyNames, "pull policy", s)
+}
 
 func ParseRole(s string) (Role, error) { return parseEnum[Role](roleNames, "role", s) }
 

@@ -67,6 +67,8 @@ type NodeDescription struct {
 	Resources Resources
 	// Controllers are the cgroup controllers with which the node can limit tasks. See Limits.Controllers.
 	Controllers []string
+	// Containerd is the version of containerd. If it is empty, none answers, and the node cannot run images.
+	Containerd string
 }
 
 // VXLANOverhead returns the octets that VXLAN adds to a packet: 50 over IPv4 and 70 over IPv6. These are the outer IP,

@@ -61,6 +61,7 @@ type RestartPolicy struct {
 type HealthCheck struct {
 	Command     []string // healthy if its exit status is 0
 	TCPPort     uint16   // healthy if it accepts a connection
+	HTTPPath    string   `json:",omitempty"` // with TCPPort: healthy if a GET has a status from 200 to 399
 	Interval    time.Duration
 	Timeout     time.Duration
 	Retries     uint32
@@ -136,6 +137,8 @@ type TaskSpec struct {
 	Privileges      Privileges
 	Mounts          []Mount
 	OOMScoreAdj     int // from -1000 to 1000; if the node runs out of memory, a high score is killed first
+	// Container is nil if Command runs on the files of the node.
+	Container *Container
 }
 
 // TaskStatus is the observed status of a task.

@@ -111,6 +111,9 @@ func (h HealthCheck) Validate() error {
 	if (len(h.Command) == 0) == (h.TCPPort == 0) {
 		return errors.New("a health check is either a command or a TCP port: give one of them")
 	}
+	if h.HTTPPath != "" && (h.TCPPort == 0 || !spelled(h.HTTPPath, "/", letters+digits+"-._~%!$&'()*+,;=:@?", 1024)) {
+		return fmt.Errorf("a health check by HTTP needs a port and a path such as /healthz, not %q", h.HTTPPath)
+	}
 	if h.Interval < 0 || h.Timeout < 0 || h.StartPeriod < 0 {
 		return errors.New("the times of a health check cannot be negative")
 	}

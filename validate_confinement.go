@@ -120,16 +120,18 @@ func (m Mount) Validate() error {
 		return path.IsAbs(p) && path.Clean(p) == p && !strings.ContainsFunc(p, unicode.IsControl)
 	}
 	switch {
-	case m.Type > MountBind:
-		return fmt.Errorf("mount type %s does not exist: tmpfs and bind do", m.Type)
+	case m.Type > MountVolume:
+		return fmt.Errorf("mount type %s does not exist: tmpfs, bind and volume do", m.Type)
 	case !plain(m.Target) || m.Target == "/":
 		return fmt.Errorf("mount target %q is not possible: an absolute path such as /tmp is wanted", m.Target)
 	case m.Target == "/dev" && m.Type == MountTmpfs || strings.HasPrefix(m.Target+"/", "/proc/"):
 		return fmt.Errorf("mount target %s is not possible: a task has its own /dev and /proc", m.Target)
 	case m.Type == MountBind && !plain(m.Source):
 		return fmt.Errorf("mount source %q is not possible: an absolute path on the node is wanted", m.Source)
-	case m.Type == MountBind && m.Tmpfs != TmpfsOptions{}:
-		return fmt.Errorf("the bind mount on %s takes no options of a tmpfs", m.Target)
+	case m.Type != MountTmpfs && m.Tmpfs != TmpfsOptions{}:
+		return fmt.Errorf("the %s mount on %s takes no options of a tmpfs", m.Type, m.Target)
+	case m.Type == MountVolume:
+		return ValidateVolumeName(m.Source)
 	case m.Type == MountTmpfs && m.Source != "":
 		return fmt.Errorf("the tmpfs on %s takes no source", m.Target)
 	case m.Tmpfs.Mode > 0o7777:

@@ -13,7 +13,7 @@ func (s SandboxSpec) Validate() error {
 			return err
 		}
 	}
-	if len(s.Task.Command) == 0 || s.Task.Command[0] == "" {
+	if !s.Task.runnable() {
 		return errors.New("a sandbox needs a command: give it last, as in `swarmnet run -- sleep 60`")
 	}
 	if err := s.validateMode(); err != nil {

@@ -72,7 +72,7 @@ func (s ServiceSpec) validateExternal() error {
 	switch {
 	case s.Replicas != 0:
 		return errors.New("an external service has as many tasks as sandboxes have joined it: it takes no number of replicas")
-	case len(s.Task.Command) > 0:
+	case len(s.Task.Command) > 0 || s.Task.Container != nil:
 		return errors.New("an external service has no tasks of its own, so it takes no command: sandboxes join it by their label swarmnet.service=NAME")
 	case len(s.Networks) == 0:
 		return &FieldError{"networks", "an external service needs an attachable network on which sandboxes join it"}
@@ -150,7 +150,7 @@ func (u UpdateConfig) validate() error {
 
 // Validate checks the spec without knowledge of other objects.
 func (t TaskSpec) Validate() error {
-	if len(t.Command) == 0 || t.Command[0] == "" {
+	if !t.runnable() {
 		return errors.New("a service needs a command: give it after --")
 	}
 	for _, e := range t.Env {
@@ -188,7 +188,7 @@ func (t TaskSpec) Validate() error {
 	case t.Restart.Delay < 0 || t.Restart.Window < 0 || t.StopGracePeriod < 0:
 		return errors.New("the times of a task cannot be negative")
 	}
-	if err := cmp.Or(t.Placement.validateSpread(), t.validateConfinement()); err != nil {
+	if err := cmp.Or(t.Placement.validateSpread(), t.validateConfinement(), t.validateContainer()); err != nil {
 		return err
 	}
 	if t.Health != nil {

@@ -75,6 +75,7 @@ type Agent struct {
 	pathMTU                 atomic.Int64 // the largest packet that reaches every other node; 0: unknown
 	toldMTU                 atomic.Int64 // the MTU last reported to the managers; 0: none yet
 	routes                  reportedRoutes
+	containerd              containerdWatch
 	toldLevel               uint32 // the feature level at which describeAtLevel last sent a description
 
 	mu    sync.Mutex
@@ -139,7 +140,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
-		Durations: &a.passes.sandboxes,
+		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers,
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
@@ -253,6 +254,9 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		return due
 	}
 	look = a.take(r) || look
+	if look {
+		a.followContainerd(ctx, tasks)
+	}
 	if look && a.inCluster() {
 		a.followRoutes()
 	}
@@ -449,6 +453,7 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 		GossipPubKey: a.key.Public().(ed25519.PublicKey),
 		Balancer:     a.cfg.Balancing.String(), BalancerWhy: a.cfg.Balancing.Why(), Features: a.cfg.Features,
 		FeatureLevel: version.FeatureLevel, Controllers: a.cfg.Workloads.Cgroup.Controllers(),
+		Containerd: a.describeContainerd(),
 	}
 	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9
 	var host unix.Sysinfo_t

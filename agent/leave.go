@@ -43,7 +43,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 
 // removeWorkloads ends all workloads but those to keep, and deletes their sandboxes. It returns their number.
 func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[swarmnet.TaskID]bool) (int, error) {
-	ex, err := process.New(process.Config{Dir: cfg.tasksDir(), Logger: cfg.Logger})
+	ex, err := process.New(process.Config{Dir: cfg.tasksDir(), Logger: cfg.Logger, Policy: cfg.Workloads})
 	if err != nil {
 		return 0, err
 	}

@@ -25,6 +25,7 @@ var scenarios = []scenario{
 	{"away", "a service removed, and repaired after its node's firewall was emptied, against its creation", comeAndGo},
 	{"scale", "3 to 100 tasks on three nodes: all running, all in DNS everywhere", scaleUp},
 	{"sandboxes", "1,000 sandboxes on one node: started, removed, and what the daemon holds for each", manyOnOneNode},
+	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
 	{"writes", "small durable writes by the control API against those to etcd", smallWrites},
 	{"idle", "what a daemon takes while nothing happens", idleDaemons},
@@ -35,7 +36,7 @@ var scenarios = []scenario{
 }
 
 // withoutLab lists the scenarios that do not use the common lab.
-var withoutLab = []string{"mesh", "idle", "programming", "still", "path", "endpoints"}
+var withoutLab = []string{"containers", "mesh", "idle", "programming", "still", "path", "endpoints"}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -29,7 +29,7 @@ func TestWrongUsage(t *testing.T) {
 		"node ls --format {{.ID":            "unclosed action",
 		"service create --replicas -1 -- x": "invalid syntax",
 		"service create --replicas 1 --mode global -- x": "--replicas goes with a replicated service",
-		"service create --health-retries 2 -- x":         "goes with --health-cmd or --health-tcp",
+		"service create --health-retries 2 -- x":         "goes with --health-cmd, --health-tcp",
 		"service create --update-order up -- x":          `"up" is not a update order`,
 		"service create --env NOT_SET_ANYWHERE -- x":     "no such variable",
 		"service create --network a --network a -- x":    "given twice",

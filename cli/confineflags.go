@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -25,7 +24,7 @@ type confineFlags struct {
 	ulimitRm, sysctlRm, mountRm     []string
 	spread, spreadRm                []string
 	oomScore                        int
-	init                            bool
+	volumes                         []string
 }
 
 // amountFlag is a flag for a limit or a reservation.
@@ -62,9 +61,11 @@ func (f *confineFlags) addCommon(fl *pflag.FlagSet) {
 	fl.StringArrayVar(&f.tmpfs, "tmpfs"+f.suffix, nil,
 		"private directory in memory: PATH[:size=,mode=,uid=,gid=,exec,ro]; repeatable")
 	fl.StringArrayVar(&f.mounts, "mount"+f.suffix, nil,
-		"type=bind,source=PATH,target=PATH[,readonly] or type=tmpfs,target=PATH; repeatable")
+		"type=bind|volume,source=PATH|NAME,target=PATH[,readonly] or type=tmpfs,target=PATH; repeatable")
 	fl.IntVar(&f.oomScore, "oom-score-adj", 0, "-1000 to 1000; a host without free memory kills high scores first")
-	fl.BoolVar(&f.init, "init", true, "reap ended child processes; this is always done")
+	if f.suffix == "" {
+		fl.StringArrayVarP(&f.volumes, "volume", "v", nil, "VOLUME:PATH[:ro], or /SOURCE:PATH[:ro] to bind; repeatable")
+	}
 }
 
 func (f *confineFlags) addRun(fl *pflag.FlagSet) {
@@ -98,9 +99,6 @@ func (f *confineFlags) addUpdate(fl *pflag.FlagSet) {
 
 // apply changes a spec by the flags that were given.
 func (f *confineFlags) apply(t *swarmnet.TaskSpec) (err error) {
-	if !f.init {
-		return errors.New("--init=false is not possible: process 1 of a sandbox is always swarmnet's")
-	}
 	for _, a := range f.amounts {
 		if flag := f.fl.Lookup(a.name); flag.Changed {
 			if *a.field(&t.Resources), err = a.parse(flag.Value.String()); err != nil {
@@ -128,6 +126,7 @@ func (f *confineFlags) apply(t *swarmnet.TaskSpec) (err error) {
 		ulimits.put("ulimit"+f.suffix, f.ulimits, parse.Ulimit),
 		mounts.remove("mount-rm", f.mountRm, path.Clean),
 		mounts.put("tmpfs"+f.suffix, f.tmpfs, parse.Tmpfs),
+		mounts.put("volume", f.volumes, parse.Volume),
 		mounts.put("mount"+f.suffix, f.mounts, parse.Mount),
 		spread.remove("placement-pref-rm", f.spreadRm, strings.TrimSpace),
 		spread.put("placement-pref"+f.suffix, f.spread, parse.Spread),

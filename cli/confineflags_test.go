@@ -50,13 +50,12 @@ func TestConfineFlags(t *testing.T) {
 		{"--sysctl-add net.ipv4.conf.all.rp_filter=1", "swarmnet sets it"},
 		{"--sysctl-add net.b", "needs a value"},
 		{"--tmpfs-add tmp", "absolute path"},
-		{"--mount-add src=data,dst=/data", "no volumes"},
+		{"--mount-add src=data,dst=/data", "needs an image"},
 		{"--cap-add kill --cap-drop KILL", "both added and dropped"},
 		{"--cap-add flying", "does not exist"},
 		{"--security-opt seccomp=unconfined", "the only option"},
 		{"--placement-pref-add node.labels.zone", "spread=node.labels.NAME"},
 		{"--oom-score-adj 1001", "from -1000 to 1000"},
-		{"--init=false", "not possible"},
 	} {
 		s, err := confined(strings.Fields(c[0])...)
 		got := fmt.Sprint(s.Resources, s.Ulimits, s.Sysctls, s.Mounts, s.Privileges)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/daemon"
 	"github.com/swarmnet/swarmnet/internal/logkeys"
@@ -67,6 +68,9 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.config, "config", "", "YAML file that sets any of these flags; the command line takes precedence")
 	fl.StringVar(&f.c.DataDir, "data-dir", "/var/lib/swarmnet", "directory for persistent state")
 	fl.StringVar(&f.c.RunDir, "run-dir", "/run/swarmnet", "directory for runtime files")
+	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
+	fl.StringSliceVar(&f.c.InsecureRegistries, "insecure-registry", nil,
+		"HOST[:PORT] of a registry that may be asked without TLS; repeatable")
 	fl.StringVar(&f.c.SocketPath, "socket", "", "socket of the local API (default RUN-DIR/swarmnet.sock)")
 	fl.StringVar(&f.c.ListenAddr, "listen-addr", ":4747", "[HOST]:PORT to listen on for the cluster; without HOST all IPv4 and IPv6 addresses")
 	fl.StringVar(&f.c.AdvertiseAddr, "advertise-addr", "", "HOST[:PORT] at which other nodes reach this one (default: the host's address, if it has only one)")

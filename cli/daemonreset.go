@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/daemon"
 )
 
@@ -66,6 +67,7 @@ It refuses a manager without which the cluster would have no quorum.`,
 	fl.StringVar(&f.c.DataDir, "data-dir", "",
 		"directory for persistent state (default: that of the last daemon since boot, or /var/lib/swarmnet)")
 	fl.StringVar(&f.c.RunDir, "run-dir", "/run/swarmnet", "directory for runtime files")
+	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
 	fl.StringVar(&f.c.SocketPath, "socket", "", "socket of the local API (default RUN-DIR/swarmnet.sock)")
 	addJSONFlag(cmd, &format)
 	return cmd

@@ -101,6 +101,7 @@ func newSession(t *testing.T, f *fake) session {
 	}
 	s := grpc.NewServer()
 	pb.RegisterLocalServer(s, f)
+	pb.RegisterImagesServer(s, fakeImages{})
 	if f.cluster != nil {
 		f.cluster.note = f.note
 		pb.RegisterControlServer(s, f.cluster)

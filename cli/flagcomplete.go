@@ -21,6 +21,7 @@ var flagValues = map[string][]string{
 	"mode":              {"replicated", "global", "external"},
 	"restart":           {"no", "on-failure", "always", "unless-stopped"},
 	"security-opt":      {"no-new-privileges", "no-new-privileges=false"},
+	"pull":              {"missing", "always", "never"},
 	"role":              {"worker", "manager"},
 	"tail":              {"all"},
 	"type":              objectKinds,
@@ -55,7 +56,9 @@ func (a *app) completeFlags(cmd *cobra.Command) {
 		}
 		name := strings.TrimPrefix(strings.TrimPrefix(f.Name, "update-"), "rollback-")
 		switch {
-		case flagFiles[f.Name]:
+		case f.Name == "image":
+			a.mustCompleteFlag(cmd, f.Name, completeListed(a.listImages, imageName))
+		case flagFiles[f.Name], f.Name == "containerd", f.Name == "volume":
 			a.mustCompleteFlag(cmd, f.Name, completeCommand)
 		case flagDirs[f.Name]:
 			a.mustCompleteFlag(cmd, f.Name, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs))
@@ -102,7 +105,7 @@ func confineCompletion(flag string) cobra.CompletionFunc {
 	case "sysctl":
 		return completeKeys("net.core.", "net.ipv4.", "net.ipv6.", "kernel.", "fs.mqueue.")
 	case "mount":
-		return completeKeys("type=bind,source=", "type=tmpfs,target=")
+		return completeKeys("type=bind,source=", "type=volume,source=", "type=tmpfs,target=")
 	case "tmpfs", "mount-rm":
 		return cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	case "placement-pref", "placement-pref-rm":

@@ -2,6 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -12,7 +15,7 @@ import (
 // healthFlags are the flags for the health check, of run, service create and service update.
 type healthFlags struct {
 	fl                       *pflag.FlagSet
-	cmd                      string
+	cmd, http                string
 	tcp                      uint16
 	interval, timeout, start time.Duration
 	retries                  uint32
@@ -24,6 +27,7 @@ func (f *healthFlags) add(fl *pflag.FlagSet) {
 	health := swarmnet.HealthCheck{}.WithDefaults()
 	fl.StringVar(&f.cmd, "health-cmd", "", "health check: a /bin/sh command; exit status 0 means healthy")
 	fl.Uint16Var(&f.tcp, "health-tcp", 0, "health check: a TCP port that must accept connections")
+	fl.StringVar(&f.http, "health-http", "", "health check: PORT[/PATH] where a GET must have a status from 200 to 399")
 	fl.DurationVar(&f.interval, "health-interval", health.Interval, "time between two health checks")
 	fl.DurationVar(&f.timeout, "health-timeout", health.Timeout, "timeout of a health check")
 	fl.DurationVar(&f.start, "health-start-period", 0,
@@ -37,29 +41,36 @@ func (f *healthFlags) add(fl *pflag.FlagSet) {
 func (f *healthFlags) apply(t *swarmnet.TaskSpec) error {
 	changed := f.fl.Changed
 	settings := []string{"health-interval", "health-timeout", "health-retries", "health-start-period"}
-	for _, name := range append(settings, "health-cmd", "health-tcp") {
+	for _, name := range append(settings, "health-cmd", "health-tcp", "health-http") {
 		if f.none && changed(name) {
 			return fmt.Errorf("--no-healthcheck and --%s exclude each other", name)
 		}
 	}
-	if changed("health-cmd") && changed("health-tcp") {
-		return fmt.Errorf("--health-cmd and --health-tcp exclude each other")
+	kinds := slices.DeleteFunc([]string{"health-cmd", "health-tcp", "health-http"}, func(n string) bool { return !changed(n) })
+	if len(kinds) > 1 {
+		return fmt.Errorf("--%s and --%s exclude each other", kinds[0], kinds[1])
 	}
 	var h swarmnet.HealthCheck
 	switch {
-	case f.none, changed("health-cmd") && f.cmd == "", changed("health-tcp") && f.tcp == 0:
+	case f.none, len(kinds) == 1 && f.cmd == "" && f.tcp == 0 && f.http == "":
 		t.Health = nil
 		return nil
 	case changed("health-cmd"):
 		h.Command = []string{"/bin/sh", "-c", f.cmd}
 	case changed("health-tcp"):
 		h.TCPPort = f.tcp
+	case changed("health-http"):
+		port, path, _ := strings.Cut(f.http, "/")
+		n, err := strconv.ParseUint(port, 10, 16)
+		if h.TCPPort, h.HTTPPath = uint16(n), "/"+path; err != nil || h.Validate() != nil {
+			return fmt.Errorf("--health-http %q: a port and a path such as 80/healthz are wanted", f.http)
+		}
 	case t.Health != nil:
-		h.Command, h.TCPPort = t.Health.Command, t.Health.TCPPort
+		h.Command, h.TCPPort, h.HTTPPath = t.Health.Command, t.Health.TCPPort, t.Health.HTTPPath
 	default:
 		for _, name := range settings {
 			if changed(name) {
-				return fmt.Errorf("--%s goes with --health-cmd or --health-tcp", name)
+				return fmt.Errorf("--%s goes with --health-cmd, --health-tcp or --health-http", name)
 			}
 		}
 		return nil

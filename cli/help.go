@@ -159,7 +159,7 @@ Like docker node rm.`,
 	"service": {long: `Manage services. The cluster keeps the tasks of a service running. Clients reach them by one name,
 and connections are balanced over the tasks.`},
 	"service create": {
-		long: `Create a service whose tasks run COMMAND, a program on the nodes, and wait until the tasks run.
+		long: `Create a service whose tasks run an image or COMMAND, a program on the nodes, and wait until they run.
 
 While it waits, the command shows how many tasks run, and the errors of the others. On a terminal it
 waits until all run. Ctrl-C ends only the waiting: the service converges in the background. If the
@@ -179,11 +179,12 @@ sandboxes join it:
   - If the service is removed, the sandbox keeps running.
 
 Like docker service create, with these differences:
-  - There are no images and no mounts. Docker has no external services.
-  - --health-tcp checks a task by a TCP connection.
+  - The image is named by --image. Docker has no external services.
+  - --health-tcp and --health-http check a task by a connection.
   - --host after "service create" adds to the hosts file. To choose the daemon, put --host before
     "service".`,
 		example: `  swarmnet service create --name web --replicas 3 --network app --publish 8080:80 -- swarmnet whoami
+  swarmnet service create --name site --publish 80:80 --image nginx:alpine
   swarmnet service create --name agent --mode global --constraint node.labels.zone==a -- /opt/agent
   swarmnet service create --name db --mode external --network app
   swarmnet run -d --network app --label swarmnet.service=db -- postgres -D /srv/db`,
@@ -191,7 +192,7 @@ Like docker service create, with these differences:
 	"service ls": {
 		long: `List services, with the number of their running tasks.
 
-Like docker service ls, with COMMAND instead of IMAGE. For an external service, REPLICAS is the
+Like docker service ls, with the image within COMMAND. For an external service, REPLICAS is the
 number of running sandboxes that have joined it.`,
 		example: `  swarmnet service ls --filter mode=global
   swarmnet service ls --format '{{.Name}} {{.Replicas}}'`,

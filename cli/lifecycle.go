@@ -93,7 +93,7 @@ func (a *app) rmCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "rm NAME…", Short: "Remove sandboxes of this node", Args: atLeast("NAME"),
 		Long: `Remove sandboxes of this node, with their addresses, names and output.
 
-Like docker rm, but without volumes and links. A service's task is removed with its service.
+Like docker rm, but without --volumes and --link. A service's task is removed with its service.
 "swarmnet prune" removes all stopped sandboxes.`,
 		Example: "  swarmnet rm db\n  swarmnet rm -f $(swarmnet ps -aq --filter is-task=false)",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -16,7 +16,7 @@ func TestEveryListHasItsForms(t *testing.T) {
 	s := newSession(t, someMember())
 	lists := 0
 	eachCommand(t, func(t *testing.T, cmd *cobra.Command) {
-		if cmd.Flags().Lookup("no-trunc") == nil || cmd.Name() == "logs" ||
+		if cmd.Flags().Lookup("no-trunc") == nil || cmd.Name() == "logs" || cmd.Name() == "stats" || // it waits
 			strings.HasPrefix(cmd.CommandPath(), "swarmnet lab") {
 			return
 		}

@@ -140,6 +140,8 @@ func (c convergence) String() string {
 	switch {
 	case c.trouble() != "":
 		s += ": " + c.trouble()
+	case c.pulling() != "":
+		s += ": " + c.pulling()
 	case (c.awaitsNodes() || c.Status.Converged) && c.Status.Running > 0:
 		s += fmt.Sprintf(", answering on %d of %d nodes", c.Status.Answering, c.Status.Nodes)
 	}
@@ -165,6 +167,16 @@ func (c convergence) trouble() string {
 	for _, p := range c.Status.Problems {
 		if p.Task != "" && p.Failed {
 			return p.Reason
+		}
+	}
+	return ""
+}
+
+// pulling returns the progress of the first task that downloads its image.
+func (c convergence) pulling() string {
+	for _, p := range c.Status.Problems {
+		if strings.HasPrefix(p.Reason, swarmnet.PullingMessage) {
+			return p.NodeName + " is " + p.Reason
 		}
 	}
 	return ""
@@ -217,7 +229,7 @@ func (p *patience) step(c convergence, now time.Time) (lines []string, enough bo
 		p.best, p.since = n, now
 		lines = append(lines, c.count())
 	}
-	if why := c.trouble(); why != "" && !p.told[why] {
+	if why := cmp.Or(c.trouble(), c.pulling()); why != "" && !p.told[why] {
 		p.told[why] = true
 		lines = append(lines, c.String())
 	}

@@ -35,11 +35,11 @@ func (a *app) psCmd() *cobra.Command {
 		long: `List the sandboxes of this node.
 
 Like docker ps, with these differences:
-  - There are no images and no --size. NETWORKS shows the networks of a sandbox.
+  - COMMAND begins with the image. There is no --size. NETWORKS shows the networks of a sandbox.
   - The tasks of services are listed, too, with the labels swarmnet.service=NAME and
     swarmnet.task=ID. For example, "swarmnet ps -q --filter label=swarmnet.service=web" lists the
     tasks of web.
-  - The ancestor filter takes a program, by its path or its file name.`,
+  - The ancestor filter takes an image, or a program by its path or its file name.`,
 		example: "  swarmnet ps -a --filter status=exited\n  swarmnet ps --filter network=mynet --format '{{.Names}}: {{.Ports}}'",
 		columns: []column[psRow]{{"SANDBOX ID", "ID"}, {"COMMAND", "Command"}, {"CREATED", "RunningFor"}, {"STATUS", "Status"}, {"PORTS", "Ports"}, {"NETWORKS", "Networks"}, {"NAMES", "Names"}},
 		quiet:   func(r psRow) string { return r.ID },
@@ -164,7 +164,7 @@ func troubleOf(s sandboxInfo, byID map[swarmnet.TaskID]sandboxInfo) string {
 
 func (l listed) row(now time.Time, noTrunc bool) psRow {
 	return psRow{
-		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name, Command: truncate(strconv.Quote(strings.Join(l.Spec.Task.Command, " ")), 20, noTrunc),
+		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name, Command: truncate(strconv.Quote(commandText(l.Spec.Task)), 20, noTrunc),
 		CreatedAt: l.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 -0700 MST"), RunningFor: ago(l.Meta.CreatedAt, now),
 		Status: l.status(now), State: l.State.String(), Ports: strings.Join(publishedText(l.Sandbox), ", "),
 		Networks: strings.Join(l.networks, ","), Labels: labelText(l.Spec.Task.Labels), Service: l.Service,

@@ -79,6 +79,9 @@ func (f *psFilters) funcs() map[string]filterFunc[listed] {
 			return f.names[v].MatchString(l.Spec.Name) || f.names[v].MatchString("/"+l.Spec.Name)
 		},
 		"ancestor": func(l listed, v string) bool {
+			if has, err := swarmnet.ParseImage(l.Spec.Task.Image()); err == nil {
+				return v == has.Repository() || v == has.Short() || v == has.String()
+			}
 			program := dockerview.Image(l.Spec.Task)
 			return program == v || path.Base(program) == v
 		},

@@ -71,7 +71,7 @@ func (a *app) root() *cobra.Command {
 	root.PersistentFlags().StringVarP(&a.host, "host", "H", defaultHost, "daemon to connect to: unix:///PATH, or HOST:PORT of managers, separated by commas (SWARMNET_HOST)")
 	root.PersistentFlags().StringVar(&a.certPath, "cert-path", os.Getenv("SWARMNET_CERT_PATH"), "directory with the admin certificate for --host HOST:PORT (SWARMNET_CERT_PATH)")
 	root.AddCommand(a.sandboxCmds()...)
-	root.AddCommand(a.inspectAnyCmd(""), a.clusterInfoCmd(), a.containerCmd(), a.systemCmd())
+	root.AddCommand(a.inspectAnyCmd(""), a.clusterInfoCmd(), a.containerCmd(), a.systemCmd(), a.imageCmd(), a.volumeCmd())
 	root.AddCommand(a.clusterCmd(), a.nodeCmd(), a.networkCmd(), a.serviceCmd(), a.eventsCmd(), a.versionCmd(), a.doctorCmd(), a.diffCmd(), a.traceCmd(),
 		a.daemonCmd(), a.dashboardCmd(), a.whoamiCmd(), a.probeCmd(), a.labCmd())
 	a.finish(root)
@@ -80,7 +80,7 @@ func (a *app) root() *cobra.Command {
 
 func (a *app) sandboxCmds() []*cobra.Command {
 	return []*cobra.Command{a.runCmd(), a.psCmd(), a.execCmd(), a.logsCmd(), a.portCmd(), a.stopCmd(), a.startCmd(),
-		a.restartCmd(), a.killCmd(), a.attachCmd(), a.topCmd(), a.renameCmd(), a.rmCmd(), a.pruneCmd(), a.waitCmd()}
+		a.restartCmd(), a.killCmd(), a.attachCmd(), a.topCmd(), a.statsCmd(), a.renameCmd(), a.rmCmd(), a.pruneCmd(), a.waitCmd()}
 }
 
 // group configures a command that only has subcommands. Without arguments it prints its help. An unknown subcommand

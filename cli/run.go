@@ -26,6 +26,7 @@ type runFlags struct {
 	parse.Sandbox
 	confine              confineFlags
 	health               healthFlags
+	image                imageFlags
 	detach, remove       bool
 	envFiles, labelFiles []string
 	cidFile              string
@@ -33,7 +34,7 @@ type runFlags struct {
 
 func (a *app) runCmd() *cobra.Command {
 	var f runFlags
-	cmd := &cobra.Command{Use: "run [FLAGS] [--] COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a sandbox on this node and run a command in it", Args: atLeast("COMMAND"),
+	cmd := &cobra.Command{Use: "run [FLAGS] [--] COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a sandbox on this node and run a command in it", Args: commandOrImage,
 		Long: `Create a sandbox on this node and run a command in it.
 
 Without -d, the command's output is shown, and signals are passed on to it. With -i, standard input
@@ -43,11 +44,10 @@ exit status. The status is 125 if swarmnet itself fails, 126 if the command cann
 if it is not found.
 
 Like docker run, with these differences:
-  - There is no image: COMMAND is a program on this host. It sees the host's files, except for its
-    own /dev, resolver files and mounts, and except for the daemon's directories. So there are no
-    volumes, and no --entrypoint, --pull and --read-only.
-  - As root, it has all capabilities of the daemon, unless --cap-drop or the daemon takes them away.
-  - Ended child processes are always reaped, as with docker's --init.
+  - The image is named by --image, and needs containerd.
+  - Without it, COMMAND is a program on this host. It sees the host's files, except for its own /dev,
+    resolver files and mounts, and except for the daemon's directories. As root, it has all
+    capabilities of the daemon, unless --cap-drop or the daemon takes them away.
   - If standard input ends, it ends for the command, too, even if the sandbox was started with -d.
   - Without -d, --rm is done by this program, not by the daemon.
   - --publish with --network host is refused, not ignored. SCTP ports cannot be published.
@@ -55,9 +55,10 @@ Like docker run, with these differences:
 
 Docker's older names --net, --net-alias and --dns-opt stand for --network, --network-alias and
 --dns-option.`,
-		Example: "  swarmnet run -d --name db --network mynet -p 5432:5432 -- postgres -D /srv/db\n  swarmnet run --rm -it --network container:db -- sh\n  swarmnet run -d --restart on-failure:3 -- /opt/worker",
+		Example: "  swarmnet run --rm -it --image alpine sh\n" +
+			"  swarmnet run -d --name db --network mynet -p 5432:5432 -- postgres -D /srv/db\n  swarmnet run --rm -it --network container:db -- sh\n  swarmnet run -d --restart on-failure:3 -- /opt/worker",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.Command = args
+			f.Command, f.HasImage = args, cmd.Flags().Changed("image")
 			return ownFailures(a.run(cmd.Context(), f))
 		},
 		ValidArgsFunction: completeCommand,
@@ -85,9 +86,10 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.StringArrayVar(&f.Aliases, "network-alias", nil, "additional name on the first network; repeatable")
 	fl.StringArrayVarP(&f.Publish, "publish", "p", nil, "[[IP:][PUBLISHED]:]TARGET[/PROTO], also with ranges (FROM-TO:TARGET takes the first free port), or published=,target=,protocol=,ip=; repeatable")
 	fl.StringArrayVar(&f.Expose, "expose", nil, "PORT[-PORT][/PROTO] that the command listens on, for -P; repeatable")
-	fl.BoolVarP(&f.PublishAll, "publish-all", "P", false, "publish each port of --expose on a free port of the host")
+	fl.BoolVarP(&f.PublishAll, "publish-all", "P", false, "publish each port of --expose and the image on a free port")
 	f.confine.addRun(fl)
 	f.health.add(fl)
+	f.image.add(fl)
 	fl.StringArrayVar(&f.DNS, "dns", nil, "name server for names outside the cluster, queried from the sandbox; repeatable")
 	fl.StringArrayVar(&f.DNSSearch, "dns-search", nil, "search domain; repeatable")
 	fl.StringArrayVar(&f.DNSOptions, "dns-option", nil, "resolver option, as in resolv.conf; repeatable")
@@ -97,7 +99,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.StringArrayVar(&f.envFiles, "env-file", nil, "file with a KEY=VALUE or KEY on each line; --env takes precedence; repeatable")
 	fl.StringArrayVarP(&f.Labels, "label", "l", nil, "KEY=VALUE, or "+serviceLabel+"=SERVICE to join an external service on its network; repeatable")
 	fl.StringArrayVar(&f.labelFiles, "label-file", nil, "file with a KEY=VALUE on each line; --label takes precedence; repeatable")
-	fl.StringVarP(&f.User, "user", "u", "", "run as NAME|UID[:GROUP|GID] of this host (default: the daemon's user)")
+	fl.StringVarP(&f.User, "user", "u", "", "run as NAME|UID[:GROUP|GID] (default: the image's or the daemon's user)")
 	fl.StringVar(&f.cidFile, "cidfile", "", "new file to write the sandbox's id to")
 	fl.StringVarP(&f.Dir, "workdir", "w", "", "working directory")
 	fl.StringVar(&f.Restart, "restart", "no", "restart policy: no, on-failure[:N], always or unless-stopped")
@@ -139,11 +141,17 @@ func (f *runFlags) spec(warnings io.Writer) (swarmnet.SandboxSpec, error) {
 	}
 	spec, err := in.Spec(os.LookupEnv)
 	spec.AutoRemove = f.remove && f.detach
-	err = cmp.Or(err, f.confine.apply(&spec.Task), f.health.apply(&spec.Task))
+	err = cmp.Or(err, f.confine.apply(&spec.Task), f.health.apply(&spec.Task), f.image.apply(&spec.Task))
 	if spec.Task.Health != nil {
 		spec.Task.Health.ReportOnly = true
 	}
 	return spec, err
+}
+
+// ports returns the published ports for the flags.
+func (f *runFlags) ports() ([]swarmnet.PortSpec, error) {
+	spec, err := f.Spec(os.LookupEnv)
+	return spec.Ports, err
 }
 
 func (a *app) run(ctx context.Context, f runFlags) error {
@@ -156,6 +164,18 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	}
 	if f.Stdin && f.TTY && !f.detach && !isTerminal(a.stdin) {
 		return usagef("-t with -i needs a terminal, and standard input is none: leave -t out")
+	}
+	if c := spec.Task.Container; c != nil {
+		image, err := a.pull(ctx, a.stderr, c.Image, c.Pull)
+		if err != nil {
+			return err
+		}
+		f.Expose = append(f.Expose, image.GetExposedPorts()...)
+		if f.PublishAll {
+			if spec.Ports, err = f.ports(); err != nil {
+				return fmt.Errorf("the ports of image %s: %w", c.Image, err)
+			}
+		}
 	}
 	cid, err := openCIDFile(f.cidFile)
 	if err != nil {

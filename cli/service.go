@@ -54,6 +54,9 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 					return err
 				}
 			}
+			if err := a.pinImage(cmd.Context(), f.image, spec.Task.Container); err != nil {
+				return err
+			}
 			m, err := control.CreateService(cmd.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)})
 			if err != nil {
 				return a.explainNodeNetwork(cmd.Context(), spec, err)
@@ -87,7 +90,7 @@ func (a *app) serviceLsCmd() *cobra.Command {
 		row: func(s serviceInfo, noTrunc bool) row {
 			n := s.Status
 			r := row{ID: shortID(s.ID, noTrunc), Name: s.Spec.Name, Mode: s.Spec.Mode.String(), Replicas: fmt.Sprintf("%d/%d", n.Running, n.Desired),
-				Command: truncate(strings.Join(s.Spec.Task.Command, " "), 30, noTrunc), Ports: portText(s.Service),
+				Command: truncate(commandText(s.Spec.Task), 30, noTrunc), Ports: portText(s.Service),
 				Image:     dockerview.Image(s.Spec.Task),
 				Converged: n.Converged, Running: n.Running, Desired: n.Desired, Updated: n.Updated, Nodes: n.Nodes, Answering: n.Answering}
 			if s.Spec.Mode == swarmnet.External { // an external service has no wanted number of tasks
@@ -249,7 +252,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			if err := f.apply(cmd, false, s); err != nil {
 				return usageError{err}
 			}
-			return nil
+			return a.pinImage(cmd.Context(), f.image, s.Task.Container)
 		})
 		if err != nil {
 			return err

@@ -32,7 +32,7 @@ func checkExternal(cmd *cobra.Command, s *swarmnet.ServiceSpec) (err error) {
 func serviceCommand(f *serviceFlags) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if !strings.EqualFold(f.mode, swarmnet.External.String()) {
-			return atLeast("COMMAND")(cmd, args)
+			return commandOrImage(cmd, args)
 		}
 		if len(args) > 0 {
 			return usagef("`%s` takes no COMMAND with --mode external: sandboxes join the service, as in `swarmnet run --label %s=NAME -- COMMAND`", cmd.CommandPath(), serviceLabel)

@@ -23,6 +23,7 @@ type serviceFlags struct {
 	envFiles                                                []string
 	health                                                  healthFlags
 	confine                                                 confineFlags
+	image                                                   imageFlags
 	grace                                                   time.Duration
 	restartAttempts                                         uint32
 	restartCondition                                        string
@@ -47,7 +48,8 @@ func (f *serviceFlags) add(cmd *cobra.Command) {
 	fl.StringArrayVar(&f.dnsSearch, "dns-search", nil, "search domain; repeatable")
 	fl.StringArrayVar(&f.dnsOptions, "dns-option", nil, "resolver option; repeatable")
 	f.health.add(fl)
-	fl.StringVarP(&f.user, "user", "u", "", "run as NAME|UID[:GROUP|GID] of the node (default: the daemon's user)")
+	f.image.addService(fl)
+	fl.StringVarP(&f.user, "user", "u", "", "run as NAME|UID[:GROUP|GID] (default: the image's or the daemon's user)")
 	fl.StringArrayVar(&f.envFiles, "env-file", nil, "file with a KEY=VALUE or KEY on each line; repeatable")
 	fl.StringVar(&f.restartCondition, "restart-condition", "any", "restart ended tasks: any, on-failure or none")
 	fl.DurationVar(&f.restartDelay, "restart-delay", d.Task.Restart.Delay, "time until an ended task is restarted")
@@ -103,7 +105,7 @@ func (f *serviceFlags) apply(cmd *cobra.Command, creating bool, s *swarmnet.Serv
 	if err := f.applyRestart(given, t); err != nil {
 		return err
 	}
-	if err := cmp.Or(f.health.apply(t), f.confine.apply(t)); err != nil {
+	if err := cmp.Or(f.health.apply(t), f.confine.apply(t), f.image.apply(t)); err != nil {
 		return err
 	}
 	if err := f.update.apply(cmd, "update", creating, &s.Update); err != nil {

@@ -55,6 +55,7 @@ func (s *localServer) Attach(stream execServer) error {
 		joined.Input.Close()
 	}
 	ends.resize(start.GetSize())
+	joined.Resized()
 	return ends.serve(stream, signalledProcess{joined.Process, func(name string) error { return s.signal(stream.Context(), sb, name) }})
 }
 

@@ -45,6 +45,10 @@ type Config struct {
 	DNS        []netip.Addr
 	ResolvConf string // default /etc/resolv.conf
 	Hostname   string // default: the host's
+	// Containerd is the socket of containerd; empty: none is used.
+	// InsecureRegistries may be asked without TLS, as HOST[:PORT].
+	Containerd         string
+	InsecureRegistries []string
 	// Privileges and Ulimits are the defaults for workloads.
 	Privileges swarmnet.Privileges
 	Ulimits    []swarmnet.Ulimit

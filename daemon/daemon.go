@@ -19,6 +19,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/manager"
@@ -60,6 +61,8 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	d := &daemon{cfg: cfg, contacts: contacts, balancing: balancing, features: kernelFeatures(cfg.Logger), log: cfg.Logger, started: time.Now(), changed: make(chan struct{}, 1), agentSet: make(chan struct{})}
+	d.containers, _ = cfg.openContainerd(ctx) // the agent notices if it starts later
+	defer d.containers.Close()
 	if err := d.openLocal(); err != nil {
 		l.Close()
 		return err
@@ -98,12 +101,13 @@ func Run(ctx context.Context, cfg Config) error {
 
 // daemon has the node's membership in a cluster, if there is one, and the node's own networks and sandboxes.
 type daemon struct {
-	cfg       Config
-	contacts  []string // HOST:PORT of managers from the configuration
-	balancing agent.Balancing
-	features  []string // kernel features found at the start
-	log       *slog.Logger
-	started   time.Time
+	containers *containerd.Engine
+	cfg        Config
+	contacts   []string // HOST:PORT of managers from the configuration
+	balancing  agent.Balancing
+	features   []string // kernel features found at the start
+	log        *slog.Logger
+	started    time.Time
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex
@@ -199,6 +203,7 @@ func (d *daemon) localServer() *grpc.Server {
 	opts := rpcauth.Guard{Rules: rpcauth.API()}.Options()
 	s := grpc.NewServer(append(opts, grpc.MaxRecvMsgSize(manager.MaxMessage))...)
 	pb.RegisterLocalServer(s, &localServer{d: d})
+	pb.RegisterImagesServer(s, imagesServer{d: d})
 	pb.RegisterRecoveryServer(s, recoveryServer{d: d})
 	ofManager := func(desc grpc.ServiceDesc, server func(*manager.Manager) any) {
 		s.RegisterService(dynamicDesc(desc, func() (any, error) {

@@ -88,6 +88,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	if down == "" { // this process is the daemon
 		f.Limits = &doctor.Limits{}
 		f.Limits.Missing, f.Limits.Cure = cgroup.Own().Missing()
+		f.Containerd = cfg.containerdFacts(ctx)
 	}
 	f.Objects = running.Objects
 	f.Disks = disks(cfg, &unseen)

@@ -223,6 +223,7 @@ func (s *stdio) take(stream execServer, p executor.Process) error {
 			s.queue(stream.Context(), nil)
 		case *pb.ExecRequest_Resize:
 			s.resize(m.Resize)
+			p.Resized()
 		case *pb.ExecRequest_Signal:
 			_ = p.Signal(m.Signal) // fails if the process has ended
 		}

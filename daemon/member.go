@@ -127,7 +127,7 @@ func (m *member) agentConfig() agent.Config {
 		Balancing:   m.d.balancing,
 		FirewallOff: m.d.cfg.HostFirewall == FirewallOff,
 		Features:    m.d.features,
-		Workloads:   cfg.workloadPolicy(),
+		Workloads:   cfg.workloadPolicy(m.d.containers),
 		Logger:      m.log,
 		OnSet:       m.observe,
 		OnRemoved:   m.reportRemoval,

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/executor/process"
 )
 
 // ResetOptions are the choices of Reset.
@@ -81,7 +82,17 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 		}
 		defer unlock()
 	}
-	r.Undone, err = agent.Reset(ctx, agent.Config{RunDir: cfg.RunDir, CNIDir: cfg.cniDir(), Logger: cfg.Logger})
+	containers, away := cfg.openContainerd(ctx)
+	defer containers.Close()
+	r.Undone, err = agent.Reset(ctx, agent.Config{
+		RunDir: cfg.RunDir, CNIDir: cfg.cniDir(), Logger: cfg.Logger, Workloads: process.Policy{Containers: containers},
+	})
+	if away != nil && containers.WasUsed() {
+		r.Kept = append(r.Kept, "any images and stopped containers: "+away.Error())
+	}
+	if err == nil && hasData && !o.KeepData {
+		err = removeImages(ctx, containers)
+	}
 	if err != nil {
 		return r, fmt.Errorf("cannot take everything off this host: %w", err)
 	}
@@ -159,7 +170,11 @@ func (r *ResetResult) clearDir(dir string, names []string) error {
 		})
 	}
 	for _, e := range entries {
-		r.Kept = append(r.Kept, filepath.Join(dir, e.Name())+": not a file of the daemon")
+		why := ": not a file of the daemon"
+		if e.Name() == volumesName {
+			why = ": the data of containers"
+		}
+		r.Kept = append(r.Kept, filepath.Join(dir, e.Name())+why)
 	}
 	if len(entries) == 0 && err == nil {
 		_ = os.Remove(dir) // it may be a mount point

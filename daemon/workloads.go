@@ -6,17 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
 // workloadPolicy returns the settings for all workloads of this node.
-func (c Config) workloadPolicy() process.Policy {
+func (c Config) workloadPolicy(containers *containerd.Engine) process.Policy {
 	socket := absolute(c.SocketPath)
 	return process.Policy{
-		Cgroup: cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits,
+		Cgroup: cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits, Containers: containers,
 		Hidden: slices.Concat(
-			privatePaths(absolute(c.DataDir), dataNames...),
+			privatePaths(absolute(c.DataDir), append([]string{volumesName}, dataNames...)...),
 			privatePaths(absolute(c.RunDir), "tasks", "netns", dataLink, filepath.Base(socket)),
 			[]string{socket},
 		),

@@ -93,6 +93,7 @@ type Facts struct {
 	HasFabric          bool
 	Disks              []Disk
 	Limits             *Limits
+	Containerd         *Containerd
 	Clock              Clock
 	Cert               *Cert
 	Managers           []Path
@@ -168,7 +169,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		subnets, bridgeNetfilter, disks, limits, clock, certificate, managers, nodes, pathMTU,
+		subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, managers, nodes, pathMTU,
 		ambiguousNames, sparedPorts, leftovers,
 	} {
 		out = append(out, check(f)...)

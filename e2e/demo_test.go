@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
@@ -28,7 +29,11 @@ func TestE2EDemo(t *testing.T) {
 			if err != nil {
 				t.Fatalf("lab demo: %v\n%s", err, out)
 			}
-			for _, want := range []string{"== Measured", "everything checked out"} {
+			containers := "apt install containerd"
+			if attr == nil && lab.CanRunContainerd() == nil {
+				containers = "reached 3 containers"
+			}
+			for _, want := range []string{"== Measured", containers, "everything checked out"} {
 				if !strings.Contains(string(out), want) {
 					t.Errorf("it does not print %q:\n%s", want, out)
 				}

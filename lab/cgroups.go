@@ -10,7 +10,8 @@ import (
 // removeCgroups removes the cgroups of a node's tasks after its processes have ended, as a reboot would. own is the
 // cgroup in which the lab was started.
 func removeCgroups(own cgroup.Group, dir, node string) error {
-	return own.Daemon(filepath.Join(nodeDir(dir, node), "data")).Remove()
+	data := filepath.Join(nodeDir(dir, node), "data")
+	return errors.Join(own.Daemon(data).Remove(), cgroup.Everywhere(cgroup.Containers(data)).Remove())
 }
 
 // removeAllCgroups does this for every node that the lab may have had.

@@ -8,6 +8,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
 // CanRunContainerd returns the reason why the nodes of a lab cannot run containerd on this machine, or nil.
@@ -19,6 +22,9 @@ func CanRunContainerd() error {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("containers need %s, which is not installed (apt install containerd)", program)
 		}
+	}
+	if len(cgroup.Own()) == 0 {
+		return errors.New("containers need a writable /sys/fs/cgroup and containerd (apt install containerd)")
 	}
 	return nil
 }
@@ -48,4 +54,27 @@ func (l *Lab) StartContainerd(ctx context.Context, node string) error {
 		err = fmt.Errorf("containerd does not start on %s: %s", node, strings.TrimSpace(r.Stdout+r.Stderr))
 	}
 	return err
+}
+
+// DockerConfig returns the directory with Docker's configuration on a node: its logins and certificates for registries.
+func (l *Lab) DockerConfig(node string) string { return dockerConfig(l.dir, node) }
+
+func dockerConfig(dir, node string) string { return filepath.Join(nodeDir(dir, node), "docker-config") }
+
+// daemonEnv returns the environment of a node's daemon. It keeps the machine's logins out of the lab.
+func (n *nodeInit) daemonEnv() []string {
+	return append([]string{"DOCKER_CONFIG=" + dockerConfig(n.Dir, n.Name)}, os.Environ()...) // the first entry counts
+}
+
+// WaitContainerd waits until the managers know that the nodes have containerd.
+func (l *Lab) WaitContainerd(ctx context.Context, nodes ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	inspect := append([]string{"node", "inspect", "--format", "<{{.Description.Containerd}}>"}, nodes...)
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		if out, err := l.Swarmnet(ctx, "n1", inspect...); err == nil && !strings.Contains(out, "<>") {
+			return nil
+		}
+	}
+	return fmt.Errorf("the managers do not know of containerd on %s: %w", strings.Join(nodes, ", "), ctx.Err())
 }

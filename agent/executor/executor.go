@@ -23,6 +23,9 @@ var (
 	ErrUnknownTask = errors.New("no such task here")
 )
 
+// ErrUnavailable means that a request for a container could not be made. It says nothing about the container.
+var ErrUnavailable = errors.New("containerd does not answer")
+
 // Spec describes a workload to start.
 type Spec struct {
 	ID swarmnet.TaskID
@@ -53,6 +56,7 @@ type Spec struct {
 	Privileges  swarmnet.Privileges
 	Mounts      []swarmnet.Mount
 	OOMScoreAdj int
+	Container   *swarmnet.Container
 }
 
 // Phase is the phase of a workload.
@@ -82,7 +86,7 @@ type Status struct {
 	// in a shell.
 	ExitCode int
 	Err      string // reason why it could not be started
-	// Stopping means that it has been told to stop.
+	// Stopping means that it has been told to stop, or that only its exit status is awaited.
 	Stopping bool
 	// OOMKilled means that it has failed after the kernel killed one of its processes for lack of memory.
 	OOMKilled bool
@@ -122,6 +126,7 @@ func NewSockets(udp, tcp *os.File) (*Sockets, error) {
 type Probe struct {
 	Command []string
 	Addr    netip.AddrPort // the check succeeds if a TCP connection is accepted
+	Path    string         // with Addr: an HTTP GET must have a status from 200 to 399
 	Timeout time.Duration
 }
 
@@ -175,6 +180,8 @@ type Proc struct {
 type Process interface {
 	// Signal sends a signal. The names are those of Stop.
 	Signal(name string) error
+	// Resized must be called after the size of its terminal has changed.
+	Resized()
 	// Wait returns the exit status like Status.ExitCode. It is 137 if the workload has ended, which kills the
 	// command. If ctx ends, the command is killed.
 	Wait(ctx context.Context) int

@@ -20,6 +20,7 @@ import (
 // Config has the parts of a node that its runners use.
 type Config struct {
 	Executor  executor.Executor
+	Images    Images
 	Sandboxes Sandboxes
 	Balancer  Balancer
 	Resolver  Resolver

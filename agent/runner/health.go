@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"time"
 
@@ -39,7 +40,7 @@ func (r *runner) check(ctx context.Context, want desired.Task, w executor.Status
 // its clients.
 func probeOf(t desired.Task) executor.Probe {
 	h := t.Spec.Health.WithDefaults()
-	p := executor.Probe{Command: h.Command, Timeout: h.Timeout}
+	p := executor.Probe{Command: h.Command, Path: h.HTTPPath, Timeout: h.Timeout}
 	if h.TCPPort == 0 {
 		return p
 	}
@@ -70,6 +71,8 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, p execu
 		}
 		wait = h.Interval
 		switch {
+		case errors.Is(err, executor.ErrUnavailable): // the last verdict stays
+			continue
 		case err == nil:
 			failures, healthy = 0, true
 			r.judge(health{verdict: task.Healthy})

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -13,7 +14,9 @@ const (
 	// listenTimeout is the maximum time until a new task without a health check gets connections, even if it does not
 	// listen on its published ports yet.
 	listenTimeout = time.Second
-	// listenInterval is the interval at which its sockets are checked.
+	// containerTimeout replaces it while a container listens on none of them, because entrypoints often prepare first.
+	containerTimeout = 30 * time.Second
+	// listenInterval is the least interval at which its sockets are checked.
 	listenInterval = 10 * time.Millisecond
 )
 
@@ -23,10 +26,15 @@ func (r *runner) notListening(want desired.Task, w executor.Status) bool {
 	if want.Spec.Health != nil || len(want.Expected) == 0 || w.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
 		return false
 	}
-	if time.Since(w.StartedAt) >= listenTimeout || listensOnAll(w.PID, want.Expected) {
+	age, limit := time.Since(w.StartedAt), listenTimeout
+	listens := func(p swarmnet.PortSpec) bool { return listensOnAll(w.PID, []swarmnet.PortSpec{p}) }
+	if age >= limit && want.Spec.Container != nil && !slices.ContainsFunc(want.Expected, listens) {
+		limit = containerTimeout
+	}
+	if age >= limit || listensOnAll(w.PID, want.Expected) {
 		return false
 	}
-	time.AfterFunc(listenInterval, r.poke)
+	time.AfterFunc(max(listenInterval, age/50), r.poke)
 	return true
 }
 

@@ -73,6 +73,7 @@ func (r *runner) detach() {
 
 // letGo stops everything that the runner has started. The task itself is not affected.
 func (r *runner) letGo() {
+	r.endFetch()
 	if r.checks != nil {
 		r.checks()
 	}

@@ -53,6 +53,7 @@ type runner struct {
 	attached   bool // the resolver has the sockets of the sandbox
 	released   bool
 	checks     context.CancelFunc // stops the health checks; nil: there are none
+	fetch      *fetch
 	starts     int
 	startErr   error
 	failures   int                  // failed steps in a row

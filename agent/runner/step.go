@@ -34,6 +34,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		Checked: want.Spec.Health != nil, Health: checked.verdict, HealthErr: checked.err,
 	}
 	in.ReportOnly, in.ToldHealth = in.Checked && want.Spec.Health.ReportOnly, want.Status.Health
+	in.Image = r.image(ctx, want, in.Workload)
 	in.NotListening = r.notListening(want, in.Workload)
 	in.Spread = r.spread(want, in)
 	in.InBalancers = r.inBalancers(want, told, in.Workload)
@@ -106,7 +107,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string) err
 	r.detach() // other sandboxes may still use the stack, and our sockets would block those of the new holder
 	spec := executor.Spec{ID: r.id, Command: want.Spec.Command, Env: env, Dir: want.Spec.Dir, User: want.Spec.User, Stdin: want.Spec.Stdin, TTY: want.Spec.TTY}
 	spec.Limits, spec.Ulimits, spec.OOMScoreAdj = want.Spec.Resources.Limits, want.Spec.Ulimits, want.Spec.OOMScoreAdj
-	spec.Privileges, spec.Mounts = want.Spec.Privileges, want.Spec.Mounts
+	spec.Privileges, spec.Mounts, spec.Container = want.Spec.Privileges, want.Spec.Mounts, want.Spec.Container
 	spec.Sysctls, spec.OwnNetwork = want.Spec.Sysctls, want.Stack.Own()
 	if want.Standalone() {
 		spec.Run = want.SpecVersion

@@ -4,6 +4,7 @@
 package task
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -33,6 +34,13 @@ func (h Health) state(unknown swarmnet.HealthState) swarmnet.HealthState {
 	return [...]swarmnet.HealthState{unknown, swarmnet.Healthy, swarmnet.Unhealthy}[h]
 }
 
+// Image is the state of a task's image. The zero value means that the task can start.
+type Image struct {
+	Missing  bool   // it is being fetched
+	Progress string // of its download, if there is one
+	Err      error  // reason why it cannot be fetched
+}
+
 // Input is everything on which a decision depends.
 type Input struct {
 	Desired swarmnet.DesiredState
@@ -46,6 +54,7 @@ type Input struct {
 	// NetworkRefused means that the failure is permanent.
 	NetworkRefused bool
 	Workload       executor.Status
+	Image          Image
 	// Starts is the number of failed attempts to start the workload, and StartErr the last error.
 	Starts   int
 	StartErr error
@@ -156,6 +165,11 @@ func decideAbsent(in Input) Output {
 		return released(swarmnet.TaskRejected, "cannot be started", in.StartErr.Error())
 	case !in.Network && in.NetworkErr != nil && (in.NetworkRefused || in.NetworkFor >= RejectAfter):
 		return released(swarmnet.TaskRejected, "its sandbox cannot be made", in.NetworkErr.Error())
+	case in.Image.Err != nil:
+		return released(swarmnet.TaskRejected, "its image is missing", in.Image.Err.Error())
+	case in.Image.Missing:
+		preparing.Status.Message = cmp.Or(in.Image.Progress, preparing.Status.Message)
+		return preparing
 	case !in.Network:
 		if in.NetworkErr != nil {
 			preparing.Status.Err = in.NetworkErr.Error()

@@ -27,7 +27,8 @@ func Container(s swarmnet.Sandbox, bound []swarmnet.PortSpec, networks Networks)
 		"State": state(s), "HostConfig": hostConfig(s.Spec, networks),
 		"NetworkSettings": networkSettings(s.Endpoints, bound, networks),
 		"Config": Object{
-			"Image": program, "Cmd": t.Command, "Env": t.Env, "WorkingDir": t.Dir, "User": t.User, "Hostname": hostname,
+			"Image": program, "Cmd": container(t).Args, "Entrypoint": container(t).Entrypoint,
+			"Env": t.Env, "WorkingDir": t.Dir, "User": t.User, "Hostname": hostname,
 			"Labels": t.Labels, "Tty": t.TTY, "OpenStdin": t.Stdin, "ExposedPorts": exposed,
 			"Healthcheck": healthcheck(t.Health), "StopSignal": t.StopSignal,
 			"StopTimeout": int64(cmp.Or(t.StopGracePeriod, swarmnet.DefaultStopGracePeriod) / time.Second),

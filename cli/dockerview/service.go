@@ -79,8 +79,10 @@ func rollout(u swarmnet.UpdateConfig) Object {
 func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Object {
 	program, args := splitCommand(t)
 	r := t.Restart
+	c := container(t)
 	return Object{
 		"ContainerSpec": Object{
+			"Command": c.Entrypoint, "ReadOnly": c.ReadOnly, "Init": c.Init,
 			"Image": program, "Args": args, "Env": t.Env, "Dir": t.Dir, "User": t.User, "Hostname": t.Hostname,
 			"Labels": t.Labels, "StopSignal": t.StopSignal, "StopGracePeriod": int64(t.StopGracePeriod),
 			"Healthcheck": healthcheck(t.Health), "Mounts": t.Mounts, "Sysctls": t.Sysctls, "Ulimits": t.Ulimits,
@@ -104,13 +106,24 @@ func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Ob
 	}
 }
 
-// Image returns the program of a task, which stands where Docker has the image.
+// Image returns the image of a task, or else its program.
 func Image(t swarmnet.TaskSpec) string {
 	program, _ := splitCommand(t)
 	return program
 }
 
+// container returns the settings of a container. A program of the host has those that come closest.
+func container(t swarmnet.TaskSpec) swarmnet.Container {
+	if t.Container == nil {
+		return swarmnet.Container{Args: t.Command, Init: true}
+	}
+	return *t.Container
+}
+
 func splitCommand(t swarmnet.TaskSpec) (program string, args []string) {
+	if c := t.Container; c != nil {
+		return c.Image, c.Args
+	}
 	if len(t.Command) == 0 {
 		return "", nil
 	}
@@ -125,6 +138,9 @@ func healthcheck(check *swarmnet.HealthCheck) any {
 	test := append([]string{"CMD"}, h.Command...)
 	if h.TCPPort != 0 {
 		test = []string{"TCP", fmt.Sprint(h.TCPPort)}
+	}
+	if h.HTTPPath != "" {
+		test = []string{"HTTP", fmt.Sprint(h.TCPPort, h.HTTPPath)}
 	}
 	return Object{
 		"Test": test, "Interval": int64(h.Interval), "Timeout": int64(h.Timeout), "Retries": h.Retries,

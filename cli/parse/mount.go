@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -54,7 +55,7 @@ func tmpfsOption(o *swarmnet.TmpfsOptions, option string) (err error) {
 	return nil
 }
 
-// Mount parses type=bind|tmpfs,source=PATH,target=PATH,readonly. A field with a comma is quoted as in CSV.
+// Mount parses type=bind|volume|tmpfs,source=PATH,target=PATH,readonly. A field with a comma is quoted as in CSV.
 func Mount(s string) (m swarmnet.Mount, err error) {
 	lines, err := csv.NewReader(strings.NewReader(s)).ReadAll()
 	if err != nil || len(lines) != 1 {
@@ -86,9 +87,30 @@ func Mount(s string) (m swarmnet.Mount, err error) {
 	switch kind {
 	case "bind":
 		m.Type = swarmnet.MountBind
+	case "volume", "":
+		m.Type = swarmnet.MountVolume
+		if path.IsAbs(m.Source) {
+			return m, errors.New("a path as the source needs type=bind")
+		}
 	case "tmpfs":
 	default:
-		return m, errors.New("type=bind or type=tmpfs is wanted: there are no volumes")
+		return m, errors.New("type=bind, type=volume or type=tmpfs is wanted")
+	}
+	return m, m.Validate()
+}
+
+// Volume parses SOURCE:TARGET[:ro|rw]. A source that begins with a slash or a dot is a path. Others name a volume.
+func Volume(s string) (m swarmnet.Mount, err error) {
+	f := append(strings.Split(s, ":"), "rw")
+	if len(f) < 3 || len(f) > 4 || f[2] != "ro" && f[2] != "rw" {
+		return m, errors.New("VOLUME:PATH or /SOURCE:PATH is wanted, which :ro may follow")
+	}
+	m = swarmnet.Mount{Type: swarmnet.MountVolume, Source: f[0], Target: path.Clean(f[1]), ReadOnly: f[2] == "ro"}
+	if strings.IndexAny(m.Source, "/.") == 0 {
+		m.Type = swarmnet.MountBind
+		if m.Source, err = filepath.Abs(m.Source); err != nil {
+			return m, err
+		}
 	}
 	return m, m.Validate()
 }

@@ -21,6 +21,7 @@ type Sandbox struct {
 	DNS, DNSSearch, DNSOptions, Hosts []string
 	Env, Labels                       []string
 	EnvLines, LabelLines              []string // lines of files; Env and Labels take precedence
+	HasImage                          bool     // the command is optional
 	Restart, StopSignal               string
 	StopTimeout                       int // seconds; -1: default
 	Command                           []string
@@ -33,7 +34,7 @@ func (in Sandbox) Spec(lookup func(string) (string, bool)) (swarmnet.SandboxSpec
 		Command: in.Command, Hostname: in.Hostname, Dir: in.Dir, Stdin: in.Stdin, TTY: in.TTY,
 		DNS: swarmnet.DNSConfig{Search: in.DNSSearch, Options: in.DNSOptions},
 	}}
-	if len(in.Command) == 0 || in.Command[0] == "" {
+	if !in.HasImage && (len(in.Command) == 0 || in.Command[0] == "") {
 		return out, errors.New("the command is missing: give it last, after -- if it begins with a dash")
 	}
 	steps := []func() error{

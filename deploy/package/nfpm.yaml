@@ -11,6 +11,7 @@ description: |-
   swarmnet connects programs on several Linux hosts: by named networks, by names
   and virtual addresses of services, and by ports published on every host.
 recommends: [kmod]
+suggests: [containerd]
 rpm: {buildhost: swarmnet} # the builder's name would make builds differ
 contents:
   - {src: swarmnet, dst: /usr/bin/swarmnet}

@@ -4,6 +4,7 @@ package labimage
 import (
 	"archive/tar"
 	"bytes"
+	"compress/gzip"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -15,8 +16,10 @@ import (
 	"strings"
 )
 
-// ManifestType is the media type of an image's manifest.
-const ManifestType = "application/vnd.oci.image.manifest.v1+json"
+const manifestType = "application/vnd.oci.image.manifest.v1+json"
+
+// compressBelow is the size from which a layer stays uncompressed, to save time.
+const compressBelow = 1 << 20
 
 // File is an entry of a layer. A name that ends with a slash is a directory.
 type File struct {
@@ -29,28 +32,33 @@ type File struct {
 
 // Image is an OCI image in memory.
 type Image struct {
-	Manifest []byte
-	Blobs    map[string][]byte // configuration and layers, by digest
+	manifest []byte
+	blobs    map[string][]byte // configuration and layers, by digest
 	config   string
 	layers   []string
 }
 
 // New returns an image. config has the settings of the OCI image format, such as Cmd and Env.
 func New(config map[string]any, layers ...[]File) Image {
-	im := Image{Blobs: map[string][]byte{}}
+	im := Image{blobs: map[string][]byte{}}
 	var described []any
+	var diffIDs []string
 	for _, files := range layers {
 		layer := pack(files)
 		d := describe("application/vnd.oci.image.layer.v1.tar", layer)
-		im.Blobs[d.Digest], im.layers, described = layer, append(im.layers, d.Digest), append(described, d)
+		if diffIDs = append(diffIDs, d.Digest); len(layer) < compressBelow {
+			layer = compress(layer)
+			d = describe(d.MediaType+"+gzip", layer)
+		}
+		im.blobs[d.Digest], im.layers, described = layer, append(im.layers, d.Digest), append(described, d)
 	}
 	settings := marshal(map[string]any{
 		"architecture": runtime.GOARCH, "os": "linux", "created": "2026-01-01T00:00:00Z", "config": config,
-		"rootfs": map[string]any{"type": "layers", "diff_ids": im.layers},
+		"rootfs": map[string]any{"type": "layers", "diff_ids": diffIDs},
 	})
 	d := describe("application/vnd.oci.image.config.v1+json", settings)
-	im.Blobs[d.Digest], im.config = settings, d.Digest
-	im.Manifest = marshal(map[string]any{"schemaVersion": 2, "mediaType": ManifestType, "config": d, "layers": described})
+	im.blobs[d.Digest], im.config = settings, d.Digest
+	im.manifest = marshal(map[string]any{"schemaVersion": 2, "mediaType": manifestType, "config": d, "layers": described})
 	return im
 }
 
@@ -60,15 +68,23 @@ func Whoami(binary string, base ...[]File) (Image, error) {
 	if err != nil {
 		return Image{}, err
 	}
+	if dynamic(program) {
+		return Image{}, errors.New("this swarmnet needs libraries, which an image would lack: build it with `make build`")
+	}
 	top := []File{{Name: "bin/", Mode: 0o755}, {Name: "bin/swarmnet", Mode: 0o755, Data: program}}
 	config := map[string]any{"Env": []string{"PATH=/bin"}, "Cmd": []string{"swarmnet", "whoami"}}
 	return New(config, append(base, top)...), nil
 }
 
+// dynamic reports whether a program names a dynamic linker.
+func dynamic(program []byte) bool {
+	return bytes.Contains(program[:min(len(program), 4096)], []byte("/ld-"))
+}
+
 // Busybox returns a layer with a shell, the usual commands, and the users root and web.
 func Busybox() ([]File, error) {
 	program, err := os.ReadFile("/bin/busybox")
-	if err != nil || bytes.Contains(program[:min(len(program), 4096)], []byte("/ld-")) {
+	if err != nil || dynamic(program) {
 		return nil, errors.New("/bin/busybox is missing or needs libraries: install busybox-static")
 	}
 	files := []File{
@@ -87,7 +103,7 @@ func Busybox() ([]File, error) {
 // Archive returns the image in the form of `docker save`, which containerd and podman read, too. name has a tag.
 func (im Image) Archive(name string) []byte {
 	path := func(digest string) string { return "blobs/" + strings.Replace(digest, ":", "/", 1) }
-	manifest := describe(ManifestType, im.Manifest)
+	manifest := describe(manifestType, im.manifest)
 	manifest.Annotations = map[string]string{"io.containerd.image.name": name}
 	var layers []string
 	for _, digest := range im.layers {
@@ -98,10 +114,10 @@ func (im Image) Archive(name string) []byte {
 		{Name: "oci-layout", Mode: 0o644, Data: []byte(`{"imageLayoutVersion":"1.0.0"}`)},
 		{Name: "index.json", Mode: 0o644, Data: marshal(map[string]any{"schemaVersion": 2, "manifests": []any{manifest}})},
 		{Name: "manifest.json", Mode: 0o644, Data: marshal(docker)},
-		{Name: path(manifest.Digest), Mode: 0o644, Data: im.Manifest},
+		{Name: path(manifest.Digest), Mode: 0o644, Data: im.manifest},
 	}
-	for _, digest := range slices.Sorted(maps.Keys(im.Blobs)) {
-		files = append(files, File{Name: path(digest), Mode: 0o644, Data: im.Blobs[digest]})
+	for _, digest := range slices.Sorted(maps.Keys(im.blobs)) {
+		files = append(files, File{Name: path(digest), Mode: 0o644, Data: im.blobs[digest]})
 	}
 	return pack(files)
 }
@@ -120,6 +136,14 @@ func describe(mediaType string, blob []byte) descriptor {
 func marshal(v any) []byte {
 	b, _ := json.Marshal(v) // texts and numbers cannot fail
 	return b
+}
+
+func compress(b []byte) []byte {
+	var out bytes.Buffer
+	w := gzip.NewWriter(&out)
+	_, _ = w.Write(b) // writing to memory cannot fail
+	w.Close()
+	return out.Bytes()
 }
 
 func pack(files []File) []byte {

@@ -169,9 +169,11 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 		return "its availability is " + n.Spec.Availability.String()
 	case n.Description.FeatureLevel < t.AgentLevel():
 		return tooOld
+	case t.Spec.Container != nil && n.Description.Containerd == "":
+		return "it has no containerd for the image, see `swarmnet doctor` there"
 	}
 	for _, c := range t.Spec.Resources.Limits.Controllers() {
-		if !slices.Contains(n.Description.Controllers, c) {
+		if t.Spec.Container == nil && !slices.Contains(n.Description.Controllers, c) {
 			return "it cannot limit " + c + ", see `swarmnet doctor` there"
 		}
 	}

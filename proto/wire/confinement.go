@@ -82,7 +82,7 @@ func mountTo(m swarmnet.Mount) *pb.Mount {
 func (d *decoder) mount(m *pb.Mount) swarmnet.Mount {
 	o := m.GetTmpfs()
 	return swarmnet.Mount{
-		Type:   enumFrom(d, "mount type", m.GetType(), swarmnet.MountBind),
+		Type:   enumFrom(d, "mount type", m.GetType(), swarmnet.MountVolume),
 		Source: m.GetSource(), Target: m.GetTarget(), ReadOnly: m.GetReadOnly(),
 		Tmpfs: swarmnet.TmpfsOptions{
 			SizeBytes: o.GetSizeBytes(), Mode: o.GetMode(), UID: o.GetUid(), GID: o.GetGid(), Exec: o.GetExec(),

@@ -52,6 +52,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Features: words(n.Features), GossipPubKey: octets(n.GossipPubKey),
 		Balancer: text(n.Balancer), BalancerWhy: text(n.BalancerWhy), Routes: each(n.Routes, prefixTo),
 		FeatureLevel: n.FeatureLevel, Resources: resourcesTo(n.Resources), Controllers: words(n.Controllers),
+		Containerd: n.Containerd,
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -73,6 +74,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		Routes:       each(m.GetRoutes(), func(p *pb.Prefix) netip.Prefix { return d.prefix("description.routes", p) }),
 		FeatureLevel: m.GetFeatureLevel(),
 		Resources:    resourcesFrom(m.GetResources()), Controllers: words(m.GetControllers()),
+		Containerd: m.GetContainerd(),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

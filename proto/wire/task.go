@@ -34,14 +34,14 @@ func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
 			Spread: words(s.Placement.Spread),
 		},
 		StopSignal: s.StopSignal, StopGracePeriod: durationTo(s.StopGracePeriod), ForceUpdate: s.ForceUpdate,
-		User: text(s.User), Stdin: s.Stdin, Tty: s.TTY,
+		User: text(s.User), Stdin: s.Stdin, Tty: s.TTY, Container: containerTo(s.Container),
 	}
 	confinementTo(m, s)
 	if h := s.Health; h != nil {
 		m.Health = &pb.HealthCheck{
 			Command: words(h.Command), TcpPort: uint32(h.TCPPort), Interval: durationTo(h.Interval),
 			Timeout: durationTo(h.Timeout), Retries: h.Retries, StartPeriod: durationTo(h.StartPeriod),
-			ReportOnly: h.ReportOnly,
+			ReportOnly: h.ReportOnly, HttpPath: h.HTTPPath,
 		}
 	}
 	return m
@@ -75,7 +75,7 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 			Spread: words(m.GetPlacement().GetSpread()),
 		},
 		StopSignal: m.GetStopSignal(), StopGracePeriod: d.duration("stop_grace_period", m.GetStopGracePeriod()), ForceUpdate: m.GetForceUpdate(),
-		User: m.GetUser(), Stdin: m.GetStdin(), TTY: m.GetTty(),
+		User: m.GetUser(), Stdin: m.GetStdin(), TTY: m.GetTty(), Container: d.container(m.GetContainer()),
 	}
 	d.confinement(&s, m)
 	if h := m.GetHealth(); h != nil {
@@ -83,7 +83,7 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 			Command: words(h.GetCommand()), TCPPort: d.port("health.tcp_port", h.GetTcpPort()),
 			Interval: d.duration("health.interval", h.GetInterval()), Timeout: d.duration("health.timeout", h.GetTimeout()),
 			Retries: h.GetRetries(), StartPeriod: d.duration("health.start_period", h.GetStartPeriod()),
-			ReportOnly: h.GetReportOnly(),
+			ReportOnly: h.GetReportOnly(), HTTPPath: h.GetHttpPath(),
 		}
 	}
 	return s

@@ -32,7 +32,8 @@ var highest = map[reflect.Type]uint8{
 	reflect.TypeFor[swarmnet.RestartCondition](): uint8(swarmnet.RestartNone),
 	reflect.TypeFor[swarmnet.NetworkMode]():      uint8(swarmnet.ModeShared),
 	reflect.TypeFor[swarmnet.SandboxState]():     uint8(swarmnet.SandboxExited),
-	reflect.TypeFor[swarmnet.MountType]():        uint8(swarmnet.MountBind),
+	reflect.TypeFor[swarmnet.MountType]():        uint8(swarmnet.MountVolume),
+	reflect.TypeFor[swarmnet.PullPolicy]():       uint8(swarmnet.PullNever),
 	reflect.TypeFor[swarmnet.HealthState]():      uint8(swarmnet.Unhealthy),
 }
 

@@ -211,6 +211,9 @@ func (s *shim) closeInput() error {
 
 // signalMain sends a signal to the command. The caller holds the lock.
 func (s *shim) signalMain(sig syscall.Signal) error {
+	if s.container != nil {
+		return s.container.Signal(sig)
+	}
 	if s.main == 0 {
 		return errGone
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 )
 
 // shimSpec is the content of spec.json, the input of the shim.
@@ -38,6 +39,7 @@ type shimSpec struct {
 	Mounts      []swarmnet.Mount  `json:"mounts,omitempty"`
 	Hidden      []string          `json:"hidden,omitempty"`
 	Confinement confinement       `json:"confinement"`
+	Container   *containerd.Spec  `json:"container,omitempty"`
 }
 
 // copying copies the standard output and error of a command to the log.
@@ -79,15 +81,21 @@ func (s *shim) start(children *os.Root) (*copying, int, error) {
 	if err != nil {
 		return nil, 125, err
 	}
+	o := s.copyOutput(f)
+	s.main = pid
+	s.running(cmp.Or(daemonPID(children), s.rec.ShimPID))
+	return o, 0, nil
+}
+
+// copyOutput connects the standard files with the log and attached clients. The caller holds the lock.
+func (s *shim) copyOutput(f standard) *copying {
 	o := &copying{}
 	s.input = f.input
 	s.out.open(s.spec.Stdin || s.spec.TTY)
 	for i, r := range f.output {
 		o.Go(func() { s.log.copy([]string{"stdout", "stderr"}[i], io.TeeReader(r, s.out.stream(i))) })
 	}
-	s.main = pid
-	s.running(cmp.Or(daemonPID(children), s.rec.ShimPID))
-	return o, 0, nil
+	return o
 }
 
 // running records that the workload has started. The caller holds the lock.
@@ -213,9 +221,7 @@ func (s *shim) stop(sig syscall.Signal, grace time.Duration) {
 	if !s.rec.Stopping {
 		s.rec.Stopping = true
 		close(s.stopped)
-		if s.main != 0 {
-			_ = syscall.Kill(s.main, sig)
-		}
+		_ = s.signalMain(sig) // it may not be running
 		s.kill = time.AfterFunc(grace, s.killMain)
 		s.killAt = time.Now().Add(grace)
 		if s.rec.Phase != executor.Ended {
@@ -234,9 +240,7 @@ func (s *shim) stop(sig syscall.Signal, grace time.Duration) {
 func (s *shim) killMain() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.main != 0 {
-		_ = syscall.Kill(s.main, syscall.SIGKILL)
-	}
+	_ = s.signalMain(syscall.SIGKILL)
 }
 
 func exitCode(ws syscall.WaitStatus) int {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
@@ -15,6 +16,8 @@ import (
 type Policy struct {
 	// Cgroup is the parent of the workloads' cgroups. If it is empty, they get none, and limits are refused.
 	Cgroup cgroup.Group
+	// Containers runs the workloads with an image. It may be nil if there are none.
+	Containers *containerd.Engine
 	// Hidden are absolute paths that workloads see as empty.
 	Hidden []string
 	// Privileges and Ulimits are defaults. A workload's own take precedence.
@@ -44,6 +47,9 @@ func (p Policy) confine(spec executor.Spec) (confinement, error) {
 		if !slices.ContainsFunc(c.Ulimits, func(o swarmnet.Ulimit) bool { return o.Name == u.Name }) {
 			c.Ulimits = append(c.Ulimits, u)
 		}
+	}
+	if spec.Container != nil { // runc makes its cgroup
+		return c, nil
 	}
 	var err error
 	c.Cgroup, err = p.Cgroup.Task(spec.ID, spec.Limits)

@@ -5,6 +5,9 @@
 // processes of the command, and they are killed when the shim ends. The shim runs in its own session and survives the
 // daemon. It stays outside the command's cgroup and limits, so that it can report their effect.
 //
+// If the task has an image, containerd runs the command. The shim then starts and follows that container, and does the
+// rest of its work as usual.
+//
 // Daemon and shim share only the directory of a task, RunDir/tasks/ID:
 //
 //	spec.json    the command and its settings, written before the shim starts

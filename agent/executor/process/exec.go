@@ -21,7 +21,7 @@ func (e *Executor) Exec(id swarmnet.TaskID, x executor.Exec) (executor.Process, 
 		return nil, err
 	}
 	req := request{Op: "exec", Command: x.Command, Env: x.Env, Dir: x.Dir, TTY: x.TTY, User: x.User}
-	p, answer, err := h.askWith(req, 10*writeTimeout, true, x.Stdin, x.Stdout, x.Stderr)
+	p, answer, err := h.askWith(req, execTimeout, true, x.Stdin, x.Stdout, x.Stderr)
 	closeAll(answer.files)
 	if err != nil {
 		return nil, startError(executor.Status{Err: err.Error()})
@@ -42,6 +42,10 @@ func (x *execution) Signal(name string) error {
 		return err
 	}
 	return x.h.ask(request{Op: "signal", Exec: x.seq, Signal: int(sig)}, writeTimeout)
+}
+
+func (x execution) Resized() {
+	_ = x.h.ask(request{Op: "resize", Exec: x.seq}, writeTimeout) // only containers need it, and older shims have none
 }
 
 func (x *execution) Wait(ctx context.Context) int {
@@ -66,6 +70,10 @@ type execKey struct {
 
 // exec runs a command for a client until the command ends.
 func (s *shim) exec(c *net.UnixConn, req request, files []*os.File) {
+	if s.spec.Container != nil && len(files) == 3 {
+		s.execInside(c, req, [3]*os.File(files))
+		return
+	}
 	ended, err := s.startExec(execKey{c, req.Seq}, req, files)
 	closeAll(files) // otherwise the client would not notice that the command has closed them
 	s.reply(c, req.Seq, err)
@@ -116,6 +124,10 @@ func (s *shim) signalExec(c *net.UnixConn, req request) error {
 	if req.Exec == 0 {
 		return s.signalMain(syscall.Signal(req.Signal))
 	}
+	if p := s.inside[execKey{c, req.Exec}]; p != nil {
+		go p.Signal(syscall.Signal(req.Signal))
+		return nil
+	}
 	pid, ok := s.execs[execKey{c, req.Exec}]
 	if !ok || s.probes[pid] == nil { // not reaped yet, so the pid is valid
 		return nil
@@ -130,6 +142,11 @@ func (s *shim) signalExec(c *net.UnixConn, req request) error {
 func (s *shim) killExecs(c *net.UnixConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for key, p := range s.inside {
+		if key.client == c {
+			go p.Signal(syscall.SIGKILL)
+		}
+	}
 	for key, pid := range s.execs {
 		if key.client == c && s.probes[pid] != nil {
 			_ = syscall.Kill(-pid, syscall.SIGKILL)

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -141,21 +142,22 @@ func (e *Executor) Status(id swarmnet.TaskID) executor.Status {
 func (e *Executor) List() []swarmnet.TaskID {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	ids := make([]swarmnet.TaskID, 0, len(e.held))
+	ids := e.cfg.Policy.Containers.Tasks()
 	for id := range e.held {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
-	return ids
+	return slices.Compact(ids)
 }
 
-// Stop implements executor.Executor. signal is a name such as SIGTERM or TERM, or a number. The default is SIGTERM.
+// Stop implements executor.Executor. signal is a name such as SIGTERM or TERM, or a number. The default is the
+// image's, or SIGTERM.
 func (e *Executor) Stop(id swarmnet.TaskID, signal string, grace time.Duration) error {
 	h, err := e.get(id)
 	if err != nil {
 		return err
 	}
-	sig, err := parseSignal(signal)
+	sig, err := parseSignal(cmp.Or(signal, h.record().StopSignal))
 	if err != nil {
 		return err
 	}
@@ -185,11 +187,14 @@ func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe
 	if err != nil {
 		return err
 	}
-	req := request{Op: "probe", Command: p.Command, Timeout: p.Timeout}
+	req := request{Op: "probe", Command: p.Command, Path: p.Path, Timeout: p.Timeout}
 	if p.Addr.IsValid() {
 		req.Addr = p.Addr.String()
 	}
-	return h.ask(req, p.Timeout+writeTimeout)
+	if err := h.ask(req, p.Timeout+execTimeout); err != nil {
+		return startError(executor.Status{Err: err.Error()})
+	}
+	return nil
 }
 
 // Sockets implements executor.Executor.
@@ -205,12 +210,12 @@ func (e *Executor) Sockets(id swarmnet.TaskID) (*executor.Sockets, error) {
 func (e *Executor) Remove(ctx context.Context, id swarmnet.TaskID) error {
 	h, err := e.get(id)
 	if err != nil {
-		return nil // a missing task is not an error
+		return e.cfg.Policy.Containers.Remove(ctx, id) // of an earlier boot; a missing task is not an error
 	}
 	if err := h.kill(ctx); err != nil {
 		return err
 	}
-	if err := removeCgroup(h.dir); err != nil {
+	if err := cmp.Or(e.cfg.Policy.Containers.Remove(ctx, id), removeCgroup(h.dir)); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(h.dir); err != nil {
@@ -238,6 +243,9 @@ func parseSignal(s string) (syscall.Signal, error) {
 		}
 	}
 	var n int
+	if _, err := fmt.Sscanf(s, "SIGRTMIN+%d", &n); err == nil && n >= 0 && n <= 30 {
+		return syscall.Signal(34 + n), nil // as glibc counts
+	}
 	if _, err := fmt.Sscanf(s, "%d", &n); err == nil && n > 0 && n < 65 {
 		return syscall.Signal(n), nil
 	}

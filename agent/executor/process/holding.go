@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/redirect"
 )
 
@@ -125,6 +126,7 @@ func (h *holding) follow(changed func()) {
 func (h *holding) finish(rec record) {
 	if rec.Phase != executor.Ended {
 		rec.Phase = executor.Lost
+		containerd.Kill(h.id, rec.PID) // a container would outlive its shim
 		if rec.BootID != bootID() {
 			rec.Err = "the node was restarted"
 		} else if rec.Err == "" {
@@ -169,6 +171,12 @@ func (h *holding) set(rec record) {
 	h.changed = make(chan struct{})
 }
 
+func (h *holding) record() record {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.rec
+}
+
 func (h *holding) status() executor.Status {
 	st, _ := h.watch()
 	return st
@@ -181,7 +189,8 @@ func (h *holding) watch() (executor.Status, <-chan struct{}) {
 	r := h.rec
 	return executor.Status{
 		ID: h.id, Run: r.Run, Phase: r.Phase, PID: r.PID, StartedAt: r.StartedAt, EndedAt: r.EndedAt,
-		ExitCode: r.ExitCode, Err: r.Err, Stopping: r.Stopping, OOMKilled: r.OOMKilled,
+		ExitCode: r.ExitCode, Err: r.Err, OOMKilled: r.OOMKilled,
+		Stopping: r.Stopping || r.Exiting && r.Phase == executor.Running,
 	}, h.changed
 }
 

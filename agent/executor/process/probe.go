@@ -1,9 +1,13 @@
 package process
 
 import (
+	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"syscall"
 	"time"
@@ -12,13 +16,38 @@ import (
 // probe runs a health check in the sandbox.
 func (s *shim) probe(req request) error {
 	if req.Addr != "" {
+		deadline := time.Now().Add(req.Timeout)
 		c, err := net.DialTimeout("tcp", req.Addr, req.Timeout)
 		if err != nil {
 			return err
 		}
-		return c.Close()
+		defer c.Close()
+		if req.Path == "" {
+			return nil
+		}
+		return cmp.Or(c.SetDeadline(deadline), probeHTTP(c, req.Path))
+	}
+	if s.spec.Container != nil {
+		return s.probeInside(req.Command, req.Timeout)
 	}
 	return s.probeCommand(req.Command, req.Timeout)
+}
+
+// maxAnswer is the number of bytes that a health check reads of an HTTP response.
+const maxAnswer = 64 << 10
+
+// probeHTTP sends a GET. It follows no redirection, because that could lead out of the sandbox.
+func probeHTTP(c net.Conn, path string) error {
+	fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: swarmnet\r\nConnection: close\r\n\r\n", path, c.RemoteAddr())
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(c, maxAnswer)), nil)
+	if err != nil {
+		return fmt.Errorf("GET %s: %w", path, err)
+	}
+	_, _ = io.Copy(io.Discard, resp.Body) // servers log a client that leaves early
+	if resp.StatusCode < 200 || resp.StatusCode > 399 {
+		return fmt.Errorf("GET %s: status %d", path, resp.StatusCode)
+	}
+	return nil
 }
 
 func (s *shim) probeCommand(command []string, timeout time.Duration) error {

@@ -24,6 +24,7 @@ import (
 //   - "signal", for the command that the request with the number Exec started, or for the workload's command if Exec
 //     is 0
 //   - "attach", with two files for the output; if standard input is open, the reply has a file for it
+//   - "resize", after the terminal of such a command has got another size
 //   - "eof", which closes the standard input
 type request struct {
 	Seq    uint64        `json:"seq"`
@@ -33,6 +34,7 @@ type request struct {
 	// For probe: a command, or an address for a connection.
 	Command []string      `json:"command,omitempty"`
 	Addr    string        `json:"addr,omitempty"`
+	Path    string        `json:"path,omitempty"`
 	Timeout time.Duration `json:"timeout,omitempty"`
 	// For exec, in addition to Command:
 	Env  []string `json:"env,omitempty"`
@@ -59,6 +61,7 @@ const (
 	maxMessage   = 4 << 10  // a daemon has a buffer of this size for every workload
 	maxErr       = 1 << 10
 	writeTimeout = 2 * time.Second
+	execTimeout  = 25 * time.Second // for the start of a command, which may wait for containerd
 )
 
 func send(c *net.UnixConn, v any, files ...*os.File) error {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/timerslack"
 )
@@ -30,7 +31,7 @@ const listenerFD = 3
 // drainMost bounds the wait for attached clients that read slowly.
 const drainMost = time.Minute
 
-// shim runs a workload. It is process 1 of its pid namespace.
+// shim runs a workload. Without a container, it is process 1 of its pid namespace.
 type shim struct {
 	spec shimSpec
 	dns  []*os.File
@@ -48,6 +49,9 @@ type shim struct {
 	kill    *time.Timer                     // fires at killAt, the end of a stop's grace
 	killAt  time.Time
 	stopped chan struct{} // closed at the first request to stop
+
+	container *containerd.Container           // nil: there is none, or it is not running
+	inside    map[execKey]*containerd.Process // the commands of exec in it
 }
 
 // ShimMain runs a shim. args are the arguments after ShimArg. The working directory must be that of the task. It
@@ -63,7 +67,11 @@ func ShimMain(args []string) int {
 		}
 		return 0
 	}
-	if os.Getpid() != 1 || len(args) != 0 {
+	if len(args) > 1 && args[0] == initArg && os.Getpid() == 1 {
+		return initMain(args[1:])
+	}
+	ofContainer := len(args) == 1 && args[0] == containerArg && syscall.Access(sockFile, syscall.F_OK) == nil
+	if !ofContainer && (os.Getpid() != 1 || len(args) != 0) {
 		fmt.Fprintln(os.Stderr, "swarmnet shim: only the daemon starts a shim; use `swarmnet run` or `swarmnet service create`")
 		return 2
 	}
@@ -113,6 +121,9 @@ func (s *shim) run() error {
 	}
 	go s.accept(l.(*net.UnixListener))
 	s.onSignals()
+	if s.spec.Container != nil {
+		return s.runContainer()
+	}
 	if s.spec.Hold {
 		s.hold()
 		return nil
@@ -142,11 +153,16 @@ func (s *shim) run() error {
 	debug.FreeOSMemory()
 	status := s.reap()
 	s.killAll()
+	s.endAfter(output, exitCode(status), "")
+	return nil
+}
+
+// endAfter ends the shim when the output of the command has been passed on.
+func (s *shim) endAfter(output *copying, code int, why string) {
 	for since := time.Now(); !output.wait(2*time.Second) && s.out.busy() && time.Since(since) < drainMost; {
 	}
-	s.out.end(func(key execKey) { s.say(key.client, message{Exec: key.seq, Code: exitCode(status)}) })
-	s.end(exitCode(status), "")
-	return nil
+	s.out.end(func(key execKey) { s.say(key.client, message{Exec: key.seq, Code: code}) })
+	s.end(code, why)
 }
 
 // onSignals treats a signal from outside, for example from a host that shuts down, as a request to stop. The command
@@ -167,7 +183,7 @@ func (s *shim) end(code int, why string) {
 	defer s.mu.Unlock()
 	closeAll(s.dns) // a client may start another shim in the same sandbox as soon as it knows of the end
 	s.dns = nil
-	s.rec.OOMKilled = code != 0 && s.spec.Confinement.Cgroup.OOMKilled()
+	s.rec.OOMKilled = code != 0 && (s.rec.OOMKilled || s.spec.Confinement.Cgroup.OOMKilled())
 	_ = s.spec.Confinement.Cgroup.Remove() // otherwise the daemon does, with the task
 	s.rec.Phase, s.rec.ExitCode, s.rec.Err, s.rec.EndedAt = executor.Ended, code, why[:min(len(why), maxErr)], time.Now()
 	if err := s.save(true); err != nil {
@@ -242,6 +258,11 @@ func (s *shim) serve(c *net.UnixConn) {
 			go s.exec(c, req, files)
 		case "attach":
 			go s.attach(c, req, files)
+		case "resize":
+			go func() {
+				s.resize(execKey{c, req.Exec})
+				s.reply(c, req.Seq, nil)
+			}()
 		case "eof":
 			s.reply(c, req.Seq, s.closeInput())
 		case "signal":

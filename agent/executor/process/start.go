@@ -46,7 +46,7 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 	if err := removeCgroup(dir); err != nil { // of an earlier run
 		return nil, err
 	}
-	if err := prepare(dir, spec, confined, e.cfg.Policy.Hidden); err != nil {
+	if err := prepare(dir, spec, confined, e.cfg.Policy); err != nil {
 		return nil, err
 	}
 	if err := confined.cgroupError(confined.Cgroup.Create(confined.Limits)); err != nil {
@@ -57,7 +57,7 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 		return nil, err
 	}
 	defer l.Close()
-	pid, err := spawn(dir, spec.NetnsPath, namespaces(spec.Sysctls), l)
+	pid, err := spawn(dir, spec, l)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (e *Executor) discard(id swarmnet.TaskID) {
 }
 
 // prepare creates the task's directory. It only keeps the output of an earlier run.
-func prepare(dir string, spec executor.Spec, confined confinement, hidden []string) error {
+func prepare(dir string, spec executor.Spec, confined confinement, policy Policy) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -120,6 +120,11 @@ func prepare(dir string, spec executor.Spec, confined confinement, hidden []stri
 			return err
 		}
 	}
+	spec.Hostname = hostname
+	container, err := policy.containerSpec(dir, spec, confined)
+	if err != nil {
+		return err
+	}
 	workDir := spec.Dir
 	if workDir == "" {
 		workDir = "/"
@@ -127,7 +132,8 @@ func prepare(dir string, spec executor.Spec, confined confinement, hidden []stri
 	return writeJSON(filepath.Join(dir, specFile), shimSpec{
 		Command: spec.Command, Env: environment(spec.Env, hostname), Dir: workDir, Hostname: hostname, DNS: spec.DNS, Run: spec.Run,
 		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY, Hold: spec.Hold,
-		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: hidden, Confinement: confined,
+		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: policy.Hidden,
+		Confinement: confined, Container: container,
 	}, false)
 }
 
@@ -157,7 +163,7 @@ func environment(given []string, hostname string) []string {
 }
 
 // spawn starts the shim in the network namespace, with l as its control socket. The caller must reap the shim.
-func spawn(dir, netnsPath string, namespaces uintptr, l *net.UnixListener) (pid int, err error) {
+func spawn(dir string, spec executor.Spec, l *net.UnixListener) (pid int, err error) {
 	control, err := l.File()
 	if err != nil {
 		return 0, err
@@ -174,8 +180,11 @@ func spawn(dir, netnsPath string, namespaces uintptr, l *net.UnixListener) (pid 
 	cmd.Env = []string{"GOMAXPROCS=1", "PATH=" + defaultPath}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = []*os.File{control} // listenerFD
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: namespaces}
-	err = netns.Do(netnsPath, cmd.Start) // a child process has the network namespace of the thread that creates it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: namespaces(spec.Sysctls)}
+	if spec.Container != nil {
+		cmd.Args, cmd.SysProcAttr.Cloneflags = append(cmd.Args, containerArg), syscall.CLONE_NEWNS
+	}
+	err = netns.Do(spec.NetnsPath, cmd.Start) // a child process has the network namespace of the thread that creates it
 	if err != nil {
 		return 0, fmt.Errorf("its shim: %w", err)
 	}
@@ -229,7 +238,7 @@ func (h *holding) started(ctx context.Context) error {
 
 // startError restores the error value from the text of a shim's error.
 func startError(st executor.Status) error {
-	for _, sentinel := range []error{executor.ErrNotFound, executor.ErrNotExecutable} {
+	for _, sentinel := range []error{executor.ErrNotFound, executor.ErrNotExecutable, executor.ErrUnavailable} {
 		if rest, ok := strings.CutPrefix(st.Err, sentinel.Error()); ok {
 			return fmt.Errorf("%w%s", sentinel, rest)
 		}

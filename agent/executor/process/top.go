@@ -19,7 +19,7 @@ import (
 // ticks is the number of ticks per second in /proc/PID/stat: USER_HZ, which is 100 on all platforms of Go (time(7)).
 const ticks = 100
 
-// Processes implements executor.Executor. It returns all processes in the shim's pid namespace, except for the shim.
+// Processes implements executor.Executor. It returns all processes in the command's pid namespace, but not the shim.
 func (e *Executor) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 	h, err := e.get(id)
 	if err != nil {
@@ -28,10 +28,8 @@ func (e *Executor) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 	if h.status().Phase != executor.Running {
 		return nil, errGone
 	}
-	h.mu.Lock()
-	shim := h.rec.ShimPID
-	h.mu.Unlock()
-	space, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", shim))
+	rec := h.record()
+	space, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", rec.PID))
 	if err != nil {
 		return nil, fmt.Errorf("cannot look at the processes of task %s: %w", swarmnet.ShortID(id), err)
 	}
@@ -46,7 +44,7 @@ func (e *Executor) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 	var out []executor.Proc
 	for _, dir := range dirs {
 		pid, err := strconv.Atoi(filepath.Base(dir))
-		if err != nil || pid == shim {
+		if err != nil || pid == rec.ShimPID {
 			continue
 		}
 		if at, err := os.Readlink(dir + "/ns/pid"); err != nil || at != space {

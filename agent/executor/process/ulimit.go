@@ -34,13 +34,8 @@ func setUlimits(all []swarmnet.Ulimit) error {
 		if !ok {
 			return fmt.Errorf("this node does not know the ulimit %q", u.Name)
 		}
-		limit := syscall.Rlimit{Cur: uint64(u.Soft), Max: uint64(u.Hard)}
-		if resource == unix.RLIMIT_NOFILE && u.Hard == swarmnet.Unlimited { // the kernel refuses more than nr_open
-			b, _ := os.ReadFile("/proc/sys/fs/nr_open")
-			if most, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64); err == nil {
-				limit = syscall.Rlimit{Cur: min(limit.Cur, most), Max: most}
-			}
-		}
+		possible := withinKernel(u)
+		limit := syscall.Rlimit{Cur: uint64(possible.Soft), Max: uint64(possible.Hard)}
 		err := syscall.Setrlimit(resource, &limit)
 		if errors.Is(err, unix.EPERM) {
 			return fmt.Errorf("ulimit %s=%d is more than this node's daemon may grant", u.Name, u.Hard)
@@ -50,4 +45,15 @@ func setUlimits(all []swarmnet.Ulimit) error {
 		}
 	}
 	return nil
+}
+
+// withinKernel replaces an unlimited number of files by nr_open, because the kernel refuses more.
+func withinKernel(u swarmnet.Ulimit) swarmnet.Ulimit {
+	if u.Name == "nofile" && u.Hard == swarmnet.Unlimited {
+		b, _ := os.ReadFile("/proc/sys/fs/nr_open")
+		if most, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 63); err == nil {
+			u.Soft, u.Hard = int64(min(uint64(u.Soft), most)), int64(most)
+		}
+	}
+	return u
 }

@@ -1513,6 +1513,216 @@ func (x *TopResponse) GetProcesses() []*Process {
 	return nil
 }
 
+// StatsRequest chooses sandboxes.
+type StatsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sandboxes, which must be running. Empty: all that run.
+	Refs          []string `protobuf:"bytes,1,rep,name=refs,proto3" json:"refs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatsRequest) Reset() {
+	*x = StatsRequest{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatsRequest) ProtoMessage() {}
+
+func (x *StatsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatsRequest.ProtoReflect.Descriptor instead.
+func (*StatsRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *StatsRequest) GetRefs() []string {
+	if x != nil {
+		return x.Refs
+	}
+	return nil
+}
+
+// StatsResponse has the consumption of sandboxes.
+type StatsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One entry for each.
+	Sandboxes     []*SandboxStats `protobuf:"bytes,1,rep,name=sandboxes,proto3" json:"sandboxes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatsResponse) Reset() {
+	*x = StatsResponse{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatsResponse) ProtoMessage() {}
+
+func (x *StatsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatsResponse.ProtoReflect.Descriptor instead.
+func (*StatsResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *StatsResponse) GetSandboxes() []*SandboxStats {
+	if x != nil {
+		return x.Sandboxes
+	}
+	return nil
+}
+
+// SandboxStats is the consumption of a sandbox.
+type SandboxStats struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the sandbox.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Name of the sandbox.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Time of the reading.
+	At *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	// Processor time so far.
+	Cpu *durationpb.Duration `protobuf:"bytes,4,opt,name=cpu,proto3" json:"cpu,omitempty"`
+	// Memory in bytes, without cached files that the kernel would drop first.
+	Memory uint64 `protobuf:"varint,5,opt,name=memory,proto3" json:"memory,omitempty"`
+	// Limit of the memory in bytes. 0: none.
+	MemoryLimit uint64 `protobuf:"varint,6,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`
+	// Number of processes and threads.
+	Pids uint64 `protobuf:"varint,7,opt,name=pids,proto3" json:"pids,omitempty"`
+	// Bytes that its interfaces have received. 0 on the host's network stack.
+	Received uint64 `protobuf:"varint,8,opt,name=received,proto3" json:"received,omitempty"`
+	// Bytes that they have sent.
+	Sent          uint64 `protobuf:"varint,9,opt,name=sent,proto3" json:"sent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SandboxStats) Reset() {
+	*x = SandboxStats{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SandboxStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SandboxStats) ProtoMessage() {}
+
+func (x *SandboxStats) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SandboxStats.ProtoReflect.Descriptor instead.
+func (*SandboxStats) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *SandboxStats) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SandboxStats) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SandboxStats) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *SandboxStats) GetCpu() *durationpb.Duration {
+	if x != nil {
+		return x.Cpu
+	}
+	return nil
+}
+
+func (x *SandboxStats) GetMemory() uint64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
+}
+
+func (x *SandboxStats) GetMemoryLimit() uint64 {
+	if x != nil {
+		return x.MemoryLimit
+	}
+	return 0
+}
+
+func (x *SandboxStats) GetPids() uint64 {
+	if x != nil {
+		return x.Pids
+	}
+	return 0
+}
+
+func (x *SandboxStats) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *SandboxStats) GetSent() uint64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
 // Process is a process of a sandbox.
 type Process struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1536,7 +1746,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1758,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1561,7 +1771,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Process) GetPid() int32 {
@@ -1625,7 +1835,7 @@ type RemoveSandboxRequest struct {
 
 func (x *RemoveSandboxRequest) Reset() {
 	*x = RemoveSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1847,7 @@ func (x *RemoveSandboxRequest) String() string {
 func (*RemoveSandboxRequest) ProtoMessage() {}
 
 func (x *RemoveSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1860,7 @@ func (x *RemoveSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSandboxRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RemoveSandboxRequest) GetRef() string {
@@ -1675,7 +1885,7 @@ type RemoveSandboxResponse struct {
 
 func (x *RemoveSandboxResponse) Reset() {
 	*x = RemoveSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1897,7 @@ func (x *RemoveSandboxResponse) String() string {
 func (*RemoveSandboxResponse) ProtoMessage() {}
 
 func (x *RemoveSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1910,7 @@ func (x *RemoveSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSandboxResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{28}
 }
 
 type ConnectNetworkRequest struct {
@@ -1715,7 +1925,7 @@ type ConnectNetworkRequest struct {
 
 func (x *ConnectNetworkRequest) Reset() {
 	*x = ConnectNetworkRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1937,7 @@ func (x *ConnectNetworkRequest) String() string {
 func (*ConnectNetworkRequest) ProtoMessage() {}
 
 func (x *ConnectNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1950,7 @@ func (x *ConnectNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectNetworkRequest.ProtoReflect.Descriptor instead.
 func (*ConnectNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ConnectNetworkRequest) GetSandbox() string {
@@ -1772,7 +1982,7 @@ type DisconnectNetworkRequest struct {
 
 func (x *DisconnectNetworkRequest) Reset() {
 	*x = DisconnectNetworkRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1994,7 @@ func (x *DisconnectNetworkRequest) String() string {
 func (*DisconnectNetworkRequest) ProtoMessage() {}
 
 func (x *DisconnectNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +2007,7 @@ func (x *DisconnectNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectNetworkRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DisconnectNetworkRequest) GetSandbox() string {
@@ -1838,7 +2048,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +2060,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +2073,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ExecRequest) GetMessage() isExecRequest_Message {
@@ -1982,7 +2192,7 @@ type ExecStart struct {
 
 func (x *ExecStart) Reset() {
 	*x = ExecStart{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2204,7 @@ func (x *ExecStart) String() string {
 func (*ExecStart) ProtoMessage() {}
 
 func (x *ExecStart) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2217,7 @@ func (x *ExecStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecStart.ProtoReflect.Descriptor instead.
 func (*ExecStart) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ExecStart) GetRef() string {
@@ -2079,7 +2289,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2301,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2314,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WindowSize) GetRows() uint32 {
@@ -2136,7 +2346,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2358,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2371,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ExecResponse) GetMessage() isExecResponse_Message {
@@ -2237,7 +2447,7 @@ type ExecExit struct {
 
 func (x *ExecExit) Reset() {
 	*x = ExecExit{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2459,7 @@ func (x *ExecExit) String() string {
 func (*ExecExit) ProtoMessage() {}
 
 func (x *ExecExit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2472,7 @@ func (x *ExecExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecExit.ProtoReflect.Descriptor instead.
 func (*ExecExit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExecExit) GetCode() int32 {
@@ -2385,7 +2595,21 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"A\n" +
 	"\vTopResponse\x122\n" +
-	"\tprocesses\x18\x01 \x03(\v2\x14.swarmnet.v1.ProcessR\tprocesses\"\xdc\x01\n" +
+	"\tprocesses\x18\x01 \x03(\v2\x14.swarmnet.v1.ProcessR\tprocesses\"\"\n" +
+	"\fStatsRequest\x12\x12\n" +
+	"\x04refs\x18\x01 \x03(\tR\x04refs\"H\n" +
+	"\rStatsResponse\x127\n" +
+	"\tsandboxes\x18\x01 \x03(\v2\x19.swarmnet.v1.SandboxStatsR\tsandboxes\"\x8a\x02\n" +
+	"\fSandboxStats\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12*\n" +
+	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12+\n" +
+	"\x03cpu\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03cpu\x12\x16\n" +
+	"\x06memory\x18\x05 \x01(\x04R\x06memory\x12!\n" +
+	"\fmemory_limit\x18\x06 \x01(\x04R\vmemoryLimit\x12\x12\n" +
+	"\x04pids\x18\a \x01(\x04R\x04pids\x12\x1a\n" +
+	"\breceived\x18\b \x01(\x04R\breceived\x12\x12\n" +
+	"\x04sent\x18\t \x01(\x04R\x04sent\"\xdc\x01\n" +
 	"\aProcess\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x05R\x03pid\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\x05R\x06parent\x12\x12\n" +
@@ -2435,7 +2659,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\amessage\"0\n" +
 	"\bExecExit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x10\n" +
-	"\x03err\x18\x02 \x01(\tR\x03err2\xdf\x10\n" +
+	"\x03err\x18\x02 \x01(\tR\x03err2\xa6\x11\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -2454,7 +2678,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\vStopSandbox\x12\x1f.swarmnet.v1.StopSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12N\n" +
 	"\x0eRestartSandbox\x12\x1f.swarmnet.v1.StopSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
 	"\rSignalSandbox\x12!.swarmnet.v1.SignalSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rRenameSandbox\x12!.swarmnet.v1.RenameSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12>\n" +
+	"\rRenameSandbox\x12!.swarmnet.v1.RenameSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
+	"\x05Stats\x12\x19.swarmnet.v1.StatsRequest\x1a\x1a.swarmnet.v1.StatsResponse\"\x05\x8a\xb5\x18\x01\x04\x12>\n" +
 	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\x05\x8a\xb5\x18\x01\x04\x12H\n" +
 	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12]\n" +
 	"\rRemoveSandbox\x12!.swarmnet.v1.RemoveSandboxRequest\x1a\".swarmnet.v1.RemoveSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12B\n" +
@@ -2480,7 +2705,7 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_local_proto_rawDescData
 }
 
-var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DiffRequest)(nil),              // 0: swarmnet.v1.DiffRequest
 	(*DoctorRequest)(nil),            // 1: swarmnet.v1.DoctorRequest
@@ -2505,117 +2730,125 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*SignalSandboxRequest)(nil),     // 20: swarmnet.v1.SignalSandboxRequest
 	(*RenameSandboxRequest)(nil),     // 21: swarmnet.v1.RenameSandboxRequest
 	(*TopResponse)(nil),              // 22: swarmnet.v1.TopResponse
-	(*Process)(nil),                  // 23: swarmnet.v1.Process
-	(*RemoveSandboxRequest)(nil),     // 24: swarmnet.v1.RemoveSandboxRequest
-	(*RemoveSandboxResponse)(nil),    // 25: swarmnet.v1.RemoveSandboxResponse
-	(*ConnectNetworkRequest)(nil),    // 26: swarmnet.v1.ConnectNetworkRequest
-	(*DisconnectNetworkRequest)(nil), // 27: swarmnet.v1.DisconnectNetworkRequest
-	(*ExecRequest)(nil),              // 28: swarmnet.v1.ExecRequest
-	(*ExecStart)(nil),                // 29: swarmnet.v1.ExecStart
-	(*WindowSize)(nil),               // 30: swarmnet.v1.WindowSize
-	(*ExecResponse)(nil),             // 31: swarmnet.v1.ExecResponse
-	(*ExecExit)(nil),                 // 32: swarmnet.v1.ExecExit
-	(*ClusterSpec)(nil),              // 33: swarmnet.v1.ClusterSpec
-	(Availability)(0),                // 34: swarmnet.v1.Availability
-	(Role)(0),                        // 35: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),      // 36: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 37: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),              // 38: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                  // 39: swarmnet.v1.Sandbox
-	(*NetworkAttachment)(nil),        // 40: swarmnet.v1.NetworkAttachment
-	(*CreateNetworkRequest)(nil),     // 41: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 42: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 43: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 44: swarmnet.v1.EventsRequest
-	(*Network)(nil),                  // 45: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 46: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 47: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 48: swarmnet.v1.Event
-	(*NodeDiff)(nil),                 // 49: swarmnet.v1.NodeDiff
+	(*StatsRequest)(nil),             // 23: swarmnet.v1.StatsRequest
+	(*StatsResponse)(nil),            // 24: swarmnet.v1.StatsResponse
+	(*SandboxStats)(nil),             // 25: swarmnet.v1.SandboxStats
+	(*Process)(nil),                  // 26: swarmnet.v1.Process
+	(*RemoveSandboxRequest)(nil),     // 27: swarmnet.v1.RemoveSandboxRequest
+	(*RemoveSandboxResponse)(nil),    // 28: swarmnet.v1.RemoveSandboxResponse
+	(*ConnectNetworkRequest)(nil),    // 29: swarmnet.v1.ConnectNetworkRequest
+	(*DisconnectNetworkRequest)(nil), // 30: swarmnet.v1.DisconnectNetworkRequest
+	(*ExecRequest)(nil),              // 31: swarmnet.v1.ExecRequest
+	(*ExecStart)(nil),                // 32: swarmnet.v1.ExecStart
+	(*WindowSize)(nil),               // 33: swarmnet.v1.WindowSize
+	(*ExecResponse)(nil),             // 34: swarmnet.v1.ExecResponse
+	(*ExecExit)(nil),                 // 35: swarmnet.v1.ExecExit
+	(*ClusterSpec)(nil),              // 36: swarmnet.v1.ClusterSpec
+	(Availability)(0),                // 37: swarmnet.v1.Availability
+	(Role)(0),                        // 38: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),      // 39: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 40: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),              // 41: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                  // 42: swarmnet.v1.Sandbox
+	(*NetworkAttachment)(nil),        // 43: swarmnet.v1.NetworkAttachment
+	(*CreateNetworkRequest)(nil),     // 44: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),      // 45: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                // 46: swarmnet.v1.ObjectRef
+	(*EventsRequest)(nil),            // 47: swarmnet.v1.EventsRequest
+	(*Network)(nil),                  // 48: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 49: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 50: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 51: swarmnet.v1.Event
+	(*NodeDiff)(nil),                 // 52: swarmnet.v1.NodeDiff
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
-	33, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	34, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
-	34, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
-	35, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
-	35, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
-	36, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
-	37, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	37, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	37, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
-	38, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	39, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
-	36, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
-	23, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
-	37, // 14: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	36, // 15: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	40, // 16: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	29, // 17: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
-	30, // 18: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
-	30, // 19: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
-	32, // 20: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	6,  // 21: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
-	8,  // 22: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
-	10, // 23: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
-	12, // 24: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	41, // 25: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	42, // 26: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	43, // 27: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	43, // 28: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	16, // 29: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	17, // 30: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	43, // 31: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	43, // 32: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	19, // 33: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	19, // 34: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	20, // 35: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	21, // 36: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	43, // 37: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	28, // 38: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	24, // 39: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	43, // 40: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	26, // 41: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	27, // 42: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	28, // 43: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	44, // 44: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	14, // 45: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	1,  // 46: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 47: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 48: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	7,  // 49: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 50: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 51: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 52: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	45, // 53: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	46, // 54: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	45, // 55: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	47, // 56: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	39, // 57: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	18, // 58: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	39, // 59: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	39, // 60: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	39, // 61: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	39, // 62: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	39, // 63: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	39, // 64: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	22, // 65: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	31, // 66: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	25, // 67: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	39, // 68: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	39, // 69: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	39, // 70: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	31, // 71: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	48, // 72: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	15, // 73: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	2,  // 74: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	49, // 75: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 76: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	49, // [49:77] is the sub-list for method output_type
-	21, // [21:49] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	36, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	37, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
+	37, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
+	38, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
+	38, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
+	39, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
+	40, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	40, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	40, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
+	41, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	42, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
+	39, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
+	26, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
+	25, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
+	40, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	39, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	40, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	39, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	43, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	32, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
+	33, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
+	33, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
+	35, // 23: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
+	6,  // 24: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
+	8,  // 25: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
+	10, // 26: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
+	12, // 27: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
+	44, // 28: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	45, // 29: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	46, // 30: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	46, // 31: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	16, // 32: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	17, // 33: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	46, // 34: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	46, // 35: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	19, // 36: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	19, // 37: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	20, // 38: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	21, // 39: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	23, // 40: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	46, // 41: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	31, // 42: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	27, // 43: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	46, // 44: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	29, // 45: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	30, // 46: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	31, // 47: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	47, // 48: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	14, // 49: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	1,  // 50: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 51: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 52: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	7,  // 53: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 54: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 55: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 56: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	48, // 57: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	49, // 58: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	48, // 59: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	50, // 60: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	42, // 61: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	18, // 62: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	42, // 63: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	42, // 64: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	42, // 65: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	42, // 66: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	42, // 67: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	42, // 68: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	24, // 69: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	22, // 70: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	34, // 71: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	28, // 72: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	42, // 73: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	42, // 74: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	42, // 75: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	34, // 76: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	51, // 77: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	15, // 78: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	2,  // 79: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	52, // 80: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 81: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	53, // [53:82] is the sub-list for method output_type
+	24, // [24:53] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_local_proto_init() }
@@ -2626,14 +2859,14 @@ func file_swarmnet_v1_local_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_control_proto_init()
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_local_proto_msgTypes[28].OneofWrappers = []any{
+	file_swarmnet_v1_local_proto_msgTypes[31].OneofWrappers = []any{
 		(*ExecRequest_Start)(nil),
 		(*ExecRequest_Stdin)(nil),
 		(*ExecRequest_CloseStdin)(nil),
 		(*ExecRequest_Resize)(nil),
 		(*ExecRequest_Signal)(nil),
 	}
-	file_swarmnet_v1_local_proto_msgTypes[31].OneofWrappers = []any{
+	file_swarmnet_v1_local_proto_msgTypes[34].OneofWrappers = []any{
 		(*ExecResponse_Stdout)(nil),
 		(*ExecResponse_Stderr)(nil),
 		(*ExecResponse_Exit)(nil),
@@ -2644,7 +2877,7 @@ func file_swarmnet_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_local_proto_rawDesc), len(file_swarmnet_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -35,6 +35,7 @@ const (
 	Local_RestartSandbox_FullMethodName    = "/swarmnet.v1.Local/RestartSandbox"
 	Local_SignalSandbox_FullMethodName     = "/swarmnet.v1.Local/SignalSandbox"
 	Local_RenameSandbox_FullMethodName     = "/swarmnet.v1.Local/RenameSandbox"
+	Local_Stats_FullMethodName             = "/swarmnet.v1.Local/Stats"
 	Local_Top_FullMethodName               = "/swarmnet.v1.Local/Top"
 	Local_Attach_FullMethodName            = "/swarmnet.v1.Local/Attach"
 	Local_RemoveSandbox_FullMethodName     = "/swarmnet.v1.Local/RemoveSandbox"
@@ -99,6 +100,8 @@ type LocalClient interface {
 	SignalSandbox(ctx context.Context, in *SignalSandboxRequest, opts ...grpc.CallOption) (*Sandbox, error)
 	// RenameSandbox renames a sandbox. This is not possible while it is on a network of the cluster.
 	RenameSandbox(ctx context.Context, in *RenameSandboxRequest, opts ...grpc.CallOption) (*Sandbox, error)
+	// Stats returns the consumption of running sandboxes and tasks.
+	Stats(ctx context.Context, in *StatsRequest, opts ...grpc.CallOption) (*StatsResponse, error)
 	// Top returns the processes of a running sandbox.
 	Top(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*TopResponse, error)
 	// Attach streams the output of a running sandbox's process, and its input if requested. The first request must be
@@ -294,6 +297,16 @@ func (c *localClient) RenameSandbox(ctx context.Context, in *RenameSandboxReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Sandbox)
 	err := c.cc.Invoke(ctx, Local_RenameSandbox_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *localClient) Stats(ctx context.Context, in *StatsRequest, opts ...grpc.CallOption) (*StatsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StatsResponse)
+	err := c.cc.Invoke(ctx, Local_Stats_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -503,6 +516,8 @@ type LocalServer interface {
 	SignalSandbox(context.Context, *SignalSandboxRequest) (*Sandbox, error)
 	// RenameSandbox renames a sandbox. This is not possible while it is on a network of the cluster.
 	RenameSandbox(context.Context, *RenameSandboxRequest) (*Sandbox, error)
+	// Stats returns the consumption of running sandboxes and tasks.
+	Stats(context.Context, *StatsRequest) (*StatsResponse, error)
 	// Top returns the processes of a running sandbox.
 	Top(context.Context, *ObjectRef) (*TopResponse, error)
 	// Attach streams the output of a running sandbox's process, and its input if requested. The first request must be
@@ -591,6 +606,9 @@ func (UnimplementedLocalServer) SignalSandbox(context.Context, *SignalSandboxReq
 }
 func (UnimplementedLocalServer) RenameSandbox(context.Context, *RenameSandboxRequest) (*Sandbox, error) {
 	return nil, status.Error(codes.Unimplemented, "method RenameSandbox not implemented")
+}
+func (UnimplementedLocalServer) Stats(context.Context, *StatsRequest) (*StatsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Stats not implemented")
 }
 func (UnimplementedLocalServer) Top(context.Context, *ObjectRef) (*TopResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Top not implemented")
@@ -937,6 +955,24 @@ func _Local_RenameSandbox_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Local_Stats_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StatsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).Stats(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_Stats_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).Stats(ctx, req.(*StatsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Local_Top_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ObjectRef)
 	if err := dec(in); err != nil {
@@ -1180,6 +1216,10 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RenameSandbox",
 			Handler:    _Local_RenameSandbox_Handler,
+		},
+		{
+			MethodName: "Stats",
+			Handler:    _Local_Stats_Handler,
 		},
 		{
 			MethodName: "Top",

@@ -850,6 +850,63 @@ func (HealthState) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
+// PullPolicy says when a node asks a registry for an image.
+type PullPolicy int32
+
+const (
+	// Same as PULL_POLICY_MISSING.
+	PullPolicy_PULL_POLICY_UNSPECIFIED PullPolicy = 0
+	// If the node lacks the image.
+	PullPolicy_PULL_POLICY_MISSING PullPolicy = 1
+	// For each new container, unless the node has the digest that is asked for.
+	PullPolicy_PULL_POLICY_ALWAYS PullPolicy = 2
+	// Never.
+	PullPolicy_PULL_POLICY_NEVER PullPolicy = 3
+)
+
+// Enum value maps for PullPolicy.
+var (
+	PullPolicy_name = map[int32]string{
+		0: "PULL_POLICY_UNSPECIFIED",
+		1: "PULL_POLICY_MISSING",
+		2: "PULL_POLICY_ALWAYS",
+		3: "PULL_POLICY_NEVER",
+	}
+	PullPolicy_value = map[string]int32{
+		"PULL_POLICY_UNSPECIFIED": 0,
+		"PULL_POLICY_MISSING":     1,
+		"PULL_POLICY_ALWAYS":      2,
+		"PULL_POLICY_NEVER":       3,
+	}
+)
+
+func (x PullPolicy) Enum() *PullPolicy {
+	p := new(PullPolicy)
+	*p = x
+	return p
+}
+
+func (x PullPolicy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PullPolicy) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
+}
+
+func (PullPolicy) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[14]
+}
+
+func (x PullPolicy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PullPolicy.Descriptor instead.
+func (PullPolicy) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+}
+
 // MountType is the kind of a mount.
 type MountType int32
 
@@ -860,6 +917,8 @@ const (
 	MountType_MOUNT_TYPE_TMPFS MountType = 1
 	// A file or directory of the node.
 	MountType_MOUNT_TYPE_BIND MountType = 2
+	// A named directory of the node. Only for containers.
+	MountType_MOUNT_TYPE_VOLUME MountType = 3
 )
 
 // Enum value maps for MountType.
@@ -868,11 +927,13 @@ var (
 		0: "MOUNT_TYPE_UNSPECIFIED",
 		1: "MOUNT_TYPE_TMPFS",
 		2: "MOUNT_TYPE_BIND",
+		3: "MOUNT_TYPE_VOLUME",
 	}
 	MountType_value = map[string]int32{
 		"MOUNT_TYPE_UNSPECIFIED": 0,
 		"MOUNT_TYPE_TMPFS":       1,
 		"MOUNT_TYPE_BIND":        2,
+		"MOUNT_TYPE_VOLUME":      3,
 	}
 )
 
@@ -887,11 +948,11 @@ func (x MountType) String() string {
 }
 
 func (MountType) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[15].Descriptor()
 }
 
 func (MountType) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[14]
+	return &file_swarmnet_v1_objects_proto_enumTypes[15]
 }
 
 func (x MountType) Number() protoreflect.EnumNumber {
@@ -900,7 +961,7 @@ func (x MountType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MountType.Descriptor instead.
 func (MountType) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 // NetworkMode determines the network stack of a sandbox. The default is networks.
@@ -947,11 +1008,11 @@ func (x NetworkMode) String() string {
 }
 
 func (NetworkMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[15].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
 }
 
 func (NetworkMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[15]
+	return &file_swarmnet_v1_objects_proto_enumTypes[16]
 }
 
 func (x NetworkMode) Number() protoreflect.EnumNumber {
@@ -960,7 +1021,7 @@ func (x NetworkMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NetworkMode.Descriptor instead.
 func (NetworkMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 // SandboxState is the state of a sandbox.
@@ -1007,11 +1068,11 @@ func (x SandboxState) String() string {
 }
 
 func (SandboxState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[17].Descriptor()
 }
 
 func (SandboxState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[16]
+	return &file_swarmnet_v1_objects_proto_enumTypes[17]
 }
 
 func (x SandboxState) Number() protoreflect.EnumNumber {
@@ -1020,7 +1081,7 @@ func (x SandboxState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SandboxState.Descriptor instead.
 func (SandboxState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 // Prefix is an IP subnet, or an address with the prefix length of its subnet.
@@ -1260,7 +1321,9 @@ type NodeDescription struct {
 	// Processors and memory that tasks can reserve.
 	Resources *Resources `protobuf:"bytes,16,opt,name=resources,proto3" json:"resources,omitempty"`
 	// Cgroup controllers with which the node can limit tasks: "cpu", "memory", "pids".
-	Controllers   []string `protobuf:"bytes,17,rep,name=controllers,proto3" json:"controllers,omitempty"`
+	Controllers []string `protobuf:"bytes,17,rep,name=controllers,proto3" json:"controllers,omitempty"`
+	// Version of containerd. Empty: none answers, and the node gets no tasks with images.
+	Containerd    string `protobuf:"bytes,18,opt,name=containerd,proto3" json:"containerd,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1412,6 +1475,13 @@ func (x *NodeDescription) GetControllers() []string {
 		return x.Controllers
 	}
 	return nil
+}
+
+func (x *NodeDescription) GetContainerd() string {
+	if x != nil {
+		return x.Containerd
+	}
+	return ""
 }
 
 // NodeStatus is the liveness of a node.
@@ -3355,7 +3425,9 @@ type HealthCheck struct {
 	// Time after the start in which failures do not count, until the first success. At least one interval.
 	StartPeriod *durationpb.Duration `protobuf:"bytes,6,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
 	// Do not stop an unhealthy process, and go on checking it. Only for sandboxes.
-	ReportOnly    bool `protobuf:"varint,7,opt,name=report_only,json=reportOnly,proto3" json:"report_only,omitempty"`
+	ReportOnly bool `protobuf:"varint,7,opt,name=report_only,json=reportOnly,proto3" json:"report_only,omitempty"`
+	// Path for an HTTP GET at tcp_port, such as "/healthz". The task is then healthy if the status is 200 to 399.
+	HttpPath      string `protobuf:"bytes,8,opt,name=http_path,json=httpPath,proto3" json:"http_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3437,6 +3509,13 @@ func (x *HealthCheck) GetReportOnly() bool {
 		return x.ReportOnly
 	}
 	return false
+}
+
+func (x *HealthCheck) GetHttpPath() string {
+	if x != nil {
+		return x.HttpPath
+	}
+	return ""
 }
 
 // DNSConfig has the resolver settings of a task or sandbox. Empty fields mean the host's settings.
@@ -3624,10 +3703,101 @@ func (x *Placement) GetSpread() []string {
 	return nil
 }
 
+// Container has the settings of a task that runs in an image, on containerd.
+type Container struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name as [REGISTRY/]PATH[:TAG][@DIGEST]. Required. Without a digest, each node resolves the tag by itself.
+	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
+	// When to ask the registry.
+	Pull PullPolicy `protobuf:"varint,2,opt,name=pull,proto3,enum=swarmnet.v1.PullPolicy" json:"pull,omitempty"`
+	// Replaces the image's entrypoint and arguments. A single empty text: there is none.
+	Entrypoint []string `protobuf:"bytes,3,rep,name=entrypoint,proto3" json:"entrypoint,omitempty"`
+	// Replace the image's arguments.
+	Args []string `protobuf:"bytes,4,rep,name=args,proto3" json:"args,omitempty"`
+	// Refuse writes to the image's files.
+	ReadOnly bool `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// Add a process 1 that passes signals on and reaps ended processes.
+	Init          bool `protobuf:"varint,6,opt,name=init,proto3" json:"init,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Container) Reset() {
+	*x = Container{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Container) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Container) ProtoMessage() {}
+
+func (x *Container) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Container.ProtoReflect.Descriptor instead.
+func (*Container) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Container) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *Container) GetPull() PullPolicy {
+	if x != nil {
+		return x.Pull
+	}
+	return PullPolicy_PULL_POLICY_UNSPECIFIED
+}
+
+func (x *Container) GetEntrypoint() []string {
+	if x != nil {
+		return x.Entrypoint
+	}
+	return nil
+}
+
+func (x *Container) GetArgs() []string {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Container) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *Container) GetInit() bool {
+	if x != nil {
+		return x.Init
+	}
+	return false
+}
+
 // TaskSpec describes the process of a task or sandbox.
 type TaskSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Program and its arguments. Required. No shell is involved.
+	// Program and its arguments. Required, but empty with a container. No shell is involved.
 	Command []string `protobuf:"bytes,1,rep,name=command,proto3" json:"command,omitempty"`
 	// Environment variables, as KEY=VALUE.
 	Env []string `protobuf:"bytes,2,rep,name=env,proto3" json:"env,omitempty"`
@@ -3671,14 +3841,16 @@ type TaskSpec struct {
 	// File systems that only this task sees.
 	Mounts []*Mount `protobuf:"bytes,21,rep,name=mounts,proto3" json:"mounts,omitempty"`
 	// From -1000 to 1000. If the node runs out of memory, a process with a high score is killed first.
-	OomScoreAdj   int32 `protobuf:"varint,22,opt,name=oom_score_adj,json=oomScoreAdj,proto3" json:"oom_score_adj,omitempty"`
+	OomScoreAdj int32 `protobuf:"varint,22,opt,name=oom_score_adj,json=oomScoreAdj,proto3" json:"oom_score_adj,omitempty"`
+	// Image to run in. It gives the defaults of env, dir, user and stop_signal. Absent: command runs on the node.
+	Container     *Container `protobuf:"bytes,23,opt,name=container,proto3" json:"container,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +3862,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3703,7 +3875,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TaskSpec) GetCommand() []string {
@@ -3860,6 +4032,13 @@ func (x *TaskSpec) GetOomScoreAdj() int32 {
 	return 0
 }
 
+func (x *TaskSpec) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
 // Resources is an amount of processor time and memory.
 type Resources struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3873,7 +4052,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3885,7 +4064,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3898,7 +4077,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -3930,7 +4109,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3942,7 +4121,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3955,7 +4134,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -3992,7 +4171,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4004,7 +4183,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4017,7 +4196,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -4049,7 +4228,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4240,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4253,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Ulimit) GetName() string {
@@ -4113,7 +4292,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4304,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4317,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -4167,9 +4346,9 @@ type Mount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kind.
 	Type MountType `protobuf:"varint,1,opt,name=type,proto3,enum=swarmnet.v1.MountType" json:"type,omitempty"`
-	// Absolute path on the node, for MOUNT_TYPE_BIND.
+	// Absolute path on the node, for MOUNT_TYPE_BIND. Name, for MOUNT_TYPE_VOLUME.
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	// Absolute path in the task. It must exist on the node, or lie in a tmpfs of the task.
+	// Absolute path in the task. Without an image, it must exist on the node, or lie in a tmpfs of the task.
 	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
 	// Refuse writes.
 	ReadOnly bool `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
@@ -4181,7 +4360,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4193,7 +4372,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4206,7 +4385,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Mount) GetType() MountType {
@@ -4263,7 +4442,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4454,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4467,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -4349,7 +4528,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4361,7 +4540,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4374,7 +4553,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -4472,7 +4651,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4663,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4676,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Task) GetId() string {
@@ -4639,7 +4818,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4830,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4843,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -4706,7 +4885,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4718,7 +4897,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4731,7 +4910,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -4798,7 +4977,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4810,7 +4989,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4823,7 +5002,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -4860,7 +5039,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +5051,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +5064,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -4917,7 +5096,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4929,7 +5108,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4942,7 +5121,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -4994,7 +5173,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5006,7 +5185,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5019,7 +5198,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Cluster) GetId() string {
@@ -5110,7 +5289,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5301,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5314,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ClusterView) GetId() string {
@@ -5219,7 +5398,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5231,7 +5410,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5244,7 +5423,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -5337,7 +5516,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5349,7 +5528,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5362,7 +5541,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Sandbox) GetId() string {
@@ -5467,7 +5646,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5658,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5671,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -5538,7 +5717,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5550,7 +5729,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5563,7 +5742,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Difference) GetPart() string {
@@ -5609,7 +5788,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc9\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x04\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -5629,7 +5808,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06routes\x18\x0e \x03(\v2\x13.swarmnet.v1.PrefixB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\x06routes\x12-\n" +
 	"\rfeature_level\x18\x0f \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12>\n" +
 	"\tresources\x18\x10 \x01(\v2\x16.swarmnet.v1.ResourcesB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\tresources\x12*\n" +
-	"\vcontrollers\x18\x11 \x03(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\vcontrollers\"\xa0\x01\n" +
+	"\vcontrollers\x18\x11 \x03(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\vcontrollers\x12(\n" +
+	"\n" +
+	"containerd\x18\x12 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\n" +
+	"containerd\"\xa0\x01\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -5804,7 +5986,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcondition\x18\x01 \x01(\x0e2\x1d.swarmnet.v1.RestartConditionR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12!\n" +
 	"\fmax_attempts\x18\x03 \x01(\rR\vmaxAttempts\x121\n" +
-	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xad\x02\n" +
+	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xd0\x02\n" +
 	"\vHealthCheck\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x19\n" +
 	"\btcp_port\x18\x02 \x01(\rR\atcpPort\x125\n" +
@@ -5813,7 +5995,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\aretries\x18\x05 \x01(\rR\aretries\x12<\n" +
 	"\fstart_period\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12%\n" +
 	"\vreport_only\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\n" +
-	"reportOnly\"W\n" +
+	"reportOnly\x12!\n" +
+	"\thttp_path\x18\b \x01(\tB\x04\x90\xb5\x18\x03R\bhttpPath\"W\n" +
 	"\tDNSConfig\x12\x18\n" +
 	"\aservers\x18\x01 \x03(\fR\aservers\x12\x16\n" +
 	"\x06search\x18\x02 \x03(\tR\x06search\x12\x18\n" +
@@ -5825,7 +6008,16 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vconstraints\x18\x01 \x03(\tR\vconstraints\x12 \n" +
 	"\fmax_per_node\x18\x02 \x01(\rR\n" +
 	"maxPerNode\x12\x1c\n" +
-	"\x06spread\x18\x03 \x03(\tB\x04\x90\xb5\x18\x03R\x06spread\"\xa7\b\n" +
+	"\x06spread\x18\x03 \x03(\tB\x04\x90\xb5\x18\x03R\x06spread\"\xb3\x01\n" +
+	"\tContainer\x12\x14\n" +
+	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
+	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x12\x1e\n" +
+	"\n" +
+	"entrypoint\x18\x03 \x03(\tR\n" +
+	"entrypoint\x12\x12\n" +
+	"\x04args\x18\x04 \x03(\tR\x04args\x12\x1b\n" +
+	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x12\n" +
+	"\x04init\x18\x06 \x01(\bR\x04init\"\xe3\b\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x10\n" +
 	"\x03env\x18\x02 \x03(\tR\x03env\x12\x10\n" +
@@ -5852,7 +6044,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"privileges\x18\x14 \x01(\v2\x17.swarmnet.v1.PrivilegesB\x04\x90\xb5\x18\x03R\n" +
 	"privileges\x120\n" +
 	"\x06mounts\x18\x15 \x03(\v2\x12.swarmnet.v1.MountB\x04\x90\xb5\x18\x03R\x06mounts\x12(\n" +
-	"\room_score_adj\x18\x16 \x01(\x05B\x04\x90\xb5\x18\x03R\voomScoreAdj\x1a9\n" +
+	"\room_score_adj\x18\x16 \x01(\x05B\x04\x90\xb5\x18\x03R\voomScoreAdj\x12:\n" +
+	"\tcontainer\x18\x17 \x01(\v2\x16.swarmnet.v1.ContainerB\x04\x90\xb5\x18\x03R\tcontainer\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -6086,11 +6279,18 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x18HEALTH_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15HEALTH_STATE_STARTING\x10\x01\x12\x18\n" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x02\x12\x1a\n" +
-	"\x16HEALTH_STATE_UNHEALTHY\x10\x03*R\n" +
+	"\x16HEALTH_STATE_UNHEALTHY\x10\x03*q\n" +
+	"\n" +
+	"PullPolicy\x12\x1b\n" +
+	"\x17PULL_POLICY_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13PULL_POLICY_MISSING\x10\x01\x12\x16\n" +
+	"\x12PULL_POLICY_ALWAYS\x10\x02\x12\x15\n" +
+	"\x11PULL_POLICY_NEVER\x10\x03*i\n" +
 	"\tMountType\x12\x1a\n" +
 	"\x16MOUNT_TYPE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10MOUNT_TYPE_TMPFS\x10\x01\x12\x13\n" +
-	"\x0fMOUNT_TYPE_BIND\x10\x02*\x8d\x01\n" +
+	"\x0fMOUNT_TYPE_BIND\x10\x02\x12\x15\n" +
+	"\x11MOUNT_TYPE_VOLUME\x10\x03*\x8d\x01\n" +
 	"\vNetworkMode\x12\x1c\n" +
 	"\x18NETWORK_MODE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15NETWORK_MODE_NETWORKS\x10\x01\x12\x15\n" +
@@ -6116,8 +6316,8 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_objects_proto_rawDescData
 }
 
-var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -6133,199 +6333,203 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(DesiredState)(0),             // 11: swarmnet.v1.DesiredState
 	(RestartCondition)(0),         // 12: swarmnet.v1.RestartCondition
 	(HealthState)(0),              // 13: swarmnet.v1.HealthState
-	(MountType)(0),                // 14: swarmnet.v1.MountType
-	(NetworkMode)(0),              // 15: swarmnet.v1.NetworkMode
-	(SandboxState)(0),             // 16: swarmnet.v1.SandboxState
-	(*Prefix)(nil),                // 17: swarmnet.v1.Prefix
-	(*Meta)(nil),                  // 18: swarmnet.v1.Meta
-	(*NodeSpec)(nil),              // 19: swarmnet.v1.NodeSpec
-	(*NodeDescription)(nil),       // 20: swarmnet.v1.NodeDescription
-	(*NodeStatus)(nil),            // 21: swarmnet.v1.NodeStatus
-	(*Node)(nil),                  // 22: swarmnet.v1.Node
-	(*PartFailure)(nil),           // 23: swarmnet.v1.PartFailure
-	(*DegradedPort)(nil),          // 24: swarmnet.v1.DegradedPort
-	(*IPAMConfig)(nil),            // 25: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 26: swarmnet.v1.NetworkSpec
-	(*Subnet)(nil),                // 27: swarmnet.v1.Subnet
-	(*Network)(nil),               // 28: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 29: swarmnet.v1.Endpoint
-	(*PeerEndpoint)(nil),          // 30: swarmnet.v1.PeerEndpoint
-	(*PortSpec)(nil),              // 31: swarmnet.v1.PortSpec
-	(*NetworkAttachment)(nil),     // 32: swarmnet.v1.NetworkAttachment
-	(*UpdateConfig)(nil),          // 33: swarmnet.v1.UpdateConfig
-	(*ServiceSpec)(nil),           // 34: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 35: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 36: swarmnet.v1.UpdateStatus
-	(*Service)(nil),               // 37: swarmnet.v1.Service
-	(*ServiceStatus)(nil),         // 38: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 39: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 40: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 41: swarmnet.v1.HealthCheck
-	(*DNSConfig)(nil),             // 42: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 43: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 44: swarmnet.v1.Placement
-	(*TaskSpec)(nil),              // 45: swarmnet.v1.TaskSpec
-	(*Resources)(nil),             // 46: swarmnet.v1.Resources
-	(*Limits)(nil),                // 47: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 48: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 49: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 50: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 51: swarmnet.v1.Mount
-	(*TmpfsOptions)(nil),          // 52: swarmnet.v1.TmpfsOptions
-	(*TaskStatus)(nil),            // 53: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 54: swarmnet.v1.Task
-	(*AddrPool)(nil),              // 55: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 56: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 57: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 58: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 59: swarmnet.v1.CertificateAuthority
-	(*Cluster)(nil),               // 60: swarmnet.v1.Cluster
-	(*ClusterView)(nil),           // 61: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 62: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 63: swarmnet.v1.Sandbox
-	(*NodeDiff)(nil),              // 64: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 65: swarmnet.v1.Difference
-	nil,                           // 66: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 67: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 68: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 69: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 70: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 71: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 72: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 73: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 74: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
+	(PullPolicy)(0),               // 14: swarmnet.v1.PullPolicy
+	(MountType)(0),                // 15: swarmnet.v1.MountType
+	(NetworkMode)(0),              // 16: swarmnet.v1.NetworkMode
+	(SandboxState)(0),             // 17: swarmnet.v1.SandboxState
+	(*Prefix)(nil),                // 18: swarmnet.v1.Prefix
+	(*Meta)(nil),                  // 19: swarmnet.v1.Meta
+	(*NodeSpec)(nil),              // 20: swarmnet.v1.NodeSpec
+	(*NodeDescription)(nil),       // 21: swarmnet.v1.NodeDescription
+	(*NodeStatus)(nil),            // 22: swarmnet.v1.NodeStatus
+	(*Node)(nil),                  // 23: swarmnet.v1.Node
+	(*PartFailure)(nil),           // 24: swarmnet.v1.PartFailure
+	(*DegradedPort)(nil),          // 25: swarmnet.v1.DegradedPort
+	(*IPAMConfig)(nil),            // 26: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 27: swarmnet.v1.NetworkSpec
+	(*Subnet)(nil),                // 28: swarmnet.v1.Subnet
+	(*Network)(nil),               // 29: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 30: swarmnet.v1.Endpoint
+	(*PeerEndpoint)(nil),          // 31: swarmnet.v1.PeerEndpoint
+	(*PortSpec)(nil),              // 32: swarmnet.v1.PortSpec
+	(*NetworkAttachment)(nil),     // 33: swarmnet.v1.NetworkAttachment
+	(*UpdateConfig)(nil),          // 34: swarmnet.v1.UpdateConfig
+	(*ServiceSpec)(nil),           // 35: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 36: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 37: swarmnet.v1.UpdateStatus
+	(*Service)(nil),               // 38: swarmnet.v1.Service
+	(*ServiceStatus)(nil),         // 39: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 40: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 41: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 42: swarmnet.v1.HealthCheck
+	(*DNSConfig)(nil),             // 43: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 44: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 45: swarmnet.v1.Placement
+	(*Container)(nil),             // 46: swarmnet.v1.Container
+	(*TaskSpec)(nil),              // 47: swarmnet.v1.TaskSpec
+	(*Resources)(nil),             // 48: swarmnet.v1.Resources
+	(*Limits)(nil),                // 49: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 50: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 51: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 52: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 53: swarmnet.v1.Mount
+	(*TmpfsOptions)(nil),          // 54: swarmnet.v1.TmpfsOptions
+	(*TaskStatus)(nil),            // 55: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 56: swarmnet.v1.Task
+	(*AddrPool)(nil),              // 57: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 58: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 59: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 60: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 61: swarmnet.v1.CertificateAuthority
+	(*Cluster)(nil),               // 62: swarmnet.v1.Cluster
+	(*ClusterView)(nil),           // 63: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 64: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 65: swarmnet.v1.Sandbox
+	(*NodeDiff)(nil),              // 66: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 67: swarmnet.v1.Difference
+	nil,                           // 68: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 69: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 70: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 71: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 72: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 73: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 74: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 75: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 76: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 77: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	74,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	66,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	76,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	68,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
-	17,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	46,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	18,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
+	48,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	74,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	18,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
-	19,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
-	20,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
-	21,  // 12: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
+	76,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	19,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
+	20,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
+	21,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
+	22,  // 12: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
 	0,   // 13: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
-	17,  // 14: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	24,  // 15: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	23,  // 16: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	18,  // 14: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
+	25,  // 15: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	24,  // 16: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
 	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	17,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	17,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	67,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	68,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	69,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	25,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	17,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	17,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	70,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	18,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	26,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	27,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	18,  // 30: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	17,  // 31: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	42,  // 32: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	29,  // 33: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	18,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	18,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	69,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	70,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	71,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	26,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	18,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	18,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	72,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	19,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	27,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	28,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	19,  // 30: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	18,  // 31: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	43,  // 32: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	30,  // 33: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
 	11,  // 34: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
 	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	75,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	77,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	75,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	71,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	77,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	73,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	45,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	32,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	47,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	33,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	4,   // 46: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	31,  // 47: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	33,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	33,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	32,  // 47: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	34,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	34,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	74,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	74,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	18,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	34,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	34,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	35,  // 56: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	31,  // 57: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	36,  // 58: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	38,  // 59: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	39,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	76,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	76,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	19,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	35,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	35,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	36,  // 56: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	32,  // 57: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	37,  // 58: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	39,  // 59: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	40,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	75,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	75,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	75,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	75,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	75,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	72,  // 68: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	42,  // 69: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	43,  // 70: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	40,  // 71: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	44,  // 72: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	41,  // 73: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	75,  // 74: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	48,  // 75: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	49,  // 76: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	73,  // 77: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	50,  // 78: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	51,  // 79: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	47,  // 80: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	46,  // 81: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	14,  // 82: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	52,  // 83: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	10,  // 84: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	74,  // 85: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	13,  // 86: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	18,  // 87: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	45,  // 88: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	32,  // 89: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	31,  // 90: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	11,  // 91: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	53,  // 92: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	74,  // 93: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	74,  // 94: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	32,  // 95: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	17,  // 96: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	55,  // 97: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	75,  // 98: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	75,  // 99: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	75,  // 100: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	75,  // 101: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	0,   // 102: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	18,  // 103: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	56,  // 104: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	57,  // 105: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	58,  // 106: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	59,  // 107: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	58,  // 108: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	75,  // 109: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	45,  // 110: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	15,  // 111: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	32,  // 112: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	31,  // 113: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	18,  // 114: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	62,  // 115: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	29,  // 116: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	31,  // 117: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	16,  // 118: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	53,  // 119: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	74,  // 120: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	74,  // 121: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	65,  // 122: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	23,  // 123: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	124, // [124:124] is the sub-list for method output_type
-	124, // [124:124] is the sub-list for method input_type
-	124, // [124:124] is the sub-list for extension type_name
-	124, // [124:124] is the sub-list for extension extendee
-	0,   // [0:124] is the sub-list for field type_name
+	77,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	77,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	77,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	77,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	77,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	14,  // 68: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	74,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	43,  // 70: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	44,  // 71: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	41,  // 72: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	45,  // 73: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	42,  // 74: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	77,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	50,  // 76: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	51,  // 77: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	75,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	52,  // 79: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	53,  // 80: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	46,  // 81: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	49,  // 82: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	48,  // 83: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	15,  // 84: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	54,  // 85: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	10,  // 86: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	76,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	13,  // 88: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	19,  // 89: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	47,  // 90: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	33,  // 91: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	32,  // 92: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	11,  // 93: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	55,  // 94: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	76,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	76,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	33,  // 97: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	18,  // 98: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	57,  // 99: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	77,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	77,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	77,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	77,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	0,   // 104: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	19,  // 105: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	58,  // 106: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	59,  // 107: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	60,  // 108: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	61,  // 109: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	60,  // 110: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	77,  // 111: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	47,  // 112: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	16,  // 113: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	33,  // 114: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	32,  // 115: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	19,  // 116: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	64,  // 117: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	30,  // 118: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	32,  // 119: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	17,  // 120: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	55,  // 121: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	76,  // 122: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	76,  // 123: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	67,  // 124: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	24,  // 125: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	126, // [126:126] is the sub-list for method output_type
+	126, // [126:126] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -6334,14 +6538,14 @@ func file_swarmnet_v1_objects_proto_init() {
 		return
 	}
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[33].OneofWrappers = []any{}
+	file_swarmnet_v1_objects_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
-			NumEnums:      17,
-			NumMessages:   57,
+			NumEnums:      18,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,110 @@
+package containerd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/containerd/containerd/api/services/tasks/v1"
+	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
+)
+
+// Container is one run of a container. Its output, its signals and the notice of its end work while containerd is away.
+type Container struct {
+	PID        int
+	StopSignal string // of the image
+
+	engine     *Engine
+	id, cgroup string
+	settings   *specs.Process
+	main       *Process
+	handle     pidfd
+}
+
+// Start starts a container with these standard files. The caller closes them, and has its own mount namespace.
+func Start(s Spec, files [3]*os.File) (*Container, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	k := &Container{engine: New(s.Engine), id: string(s.Task.ID), cgroup: s.cgroup()}
+	defer k.engine.Close() // most containers need no connection before their end
+	std, err := openStreams(files, s.Task.TTY)
+	if err != nil {
+		return nil, err
+	}
+	k.main = &Process{engine: k.engine, container: k.id, std: std}
+	err = k.engine.insist(ctx, func(c *client) error {
+		mounts, err := k.prepare(ctx, c, s)
+		if err != nil {
+			return err
+		}
+		made, err := c.tasks.Create(ctx, &tasks.CreateTaskRequest{
+			ContainerID: k.id, Rootfs: mounts, Terminal: s.Task.TTY,
+			Stdin: std.path(0), Stdout: std.path(1), Stderr: std.path(2),
+		})
+		if err != nil {
+			return err
+		}
+		k.PID = int(made.GetPid())
+		k.handle, err = openPidfd(k.PID, k.id)
+		return err
+	})
+	if err == nil { // this is not repeated, because the command must not run twice
+		err = k.engine.do(ctx, func(c *client) error { return k.main.start(ctx, c) })
+	}
+	if err != nil {
+		_ = k.Signal(syscall.SIGKILL) // if it was created
+		std.close()
+		return nil, runcError(err)
+	}
+	return k, nil
+}
+
+// runcError removes the prefixes of containerd and runc from an error, and recognizes a command that cannot be run.
+func runcError(err error) error {
+	_, cause, ok := strings.Cut(err.Error(), "unable to start container process: ")
+	if !ok {
+		return err
+	}
+	cause = strings.TrimSuffix(strings.TrimPrefix(cause, "error during container init: "), ": unknown")
+	switch cause, ofCommand := strings.CutPrefix(cause, "exec: "); {
+	case !ofCommand:
+		return errors.New("the container cannot be started: " + cause)
+	case strings.Contains(cause, "not found"), strings.Contains(cause, "no such file"):
+		return fmt.Errorf("%w in the image: %s", executor.ErrNotFound, cause)
+	default:
+		return fmt.Errorf("%w: %s", executor.ErrNotExecutable, cause)
+	}
+}
+
+// Signal sends a signal to process 1 of the container.
+func (k *Container) Signal(sig syscall.Signal) error { return k.handle.signal(sig) }
+
+// Resize passes on the size of the terminal, if there is one.
+func (k *Container) Resize() { k.main.Resize() }
+
+// Wait returns when the processes of the container have ended.
+func (k *Container) Wait() { k.handle.wait() }
+
+// OOMKilled reports whether the kernel has killed one of its processes for lack of memory. It works until Finish.
+func (k *Container) OOMKilled() bool { return cgroup.Everywhere(k.cgroup).OOMKilled() }
+
+// Finish returns the exit status after Wait, when all output has been passed on. The container's files stay.
+func (k *Container) Finish() (int, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	code, err := k.main.status(ctx)
+	_ = k.engine.do(ctx, func(c *client) error { return c.endRun(ctx, k.id) }) // otherwise Remove or the next run does
+	if err == nil {
+		return code, nil
+	}
+	if code, ok := k.handle.exitCode(); ok {
+		return code, nil
+	}
+	return unknownStatus, fmt.Errorf("its exit status is unknown: %w", err)
+}

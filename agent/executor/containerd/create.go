@@ -1,0 +1,138 @@
+package containerd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/containerd/containerd/api/services/containers/v1"
+	"github.com/containerd/containerd/api/services/snapshots/v1"
+	"github.com/containerd/containerd/api/types"
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const (
+	baseExtension = "swarmnet.base"
+	runtimeTypes  = "types.containerd.io/opencontainers/runtime-spec/1/"
+)
+
+// base is the image of a container. It is stored with the container, so that each run has the same one.
+type base struct {
+	Image, Snapshotter, Snapshot string
+	Config                       oci.ImageConfig
+}
+
+func asJSON(typeURL string, v any) *anypb.Any {
+	text, _ := json.Marshal(v) // texts and numbers cannot fail
+	return &anypb.Any{TypeUrl: typeURL, Value: text}
+}
+
+// baseOf returns the base of a container, if that exists.
+func (c *client) baseOf(ctx context.Context, id string) (b base, exists bool, err error) {
+	m, err := c.containers.Get(ctx, &containers.GetContainerRequest{ID: id})
+	if err != nil {
+		return b, false, unless(codes.NotFound, err)
+	}
+	err = json.Unmarshal(m.GetContainer().GetExtensions()[baseExtension].GetValue(), &b)
+	return b, true, err
+}
+
+// newBase returns the base for an image that has been fetched.
+func (c *client) newBase(ctx context.Context, image string) (base, error) {
+	ref, err := swarmnet.ParseImage(image)
+	if err != nil {
+		return base{}, err
+	}
+	record, err := c.find(ctx, ref)
+	if record == nil {
+		return base{}, cmp.Or(err, about(ref, ErrNotFound))
+	}
+	t, err := walk(ctx, rootOf(record), c.read)
+	if err != nil {
+		return base{}, err
+	}
+	snapshotter, _, err := c.snapshotter(ctx, t)
+	return base{t.image(ref).Ref.Full(), snapshotter, t.snapshot(), t.config.Config}, err
+}
+
+// prepare creates the container's record and files, or takes over those of an earlier run. It returns the mounts of the
+// files. The record comes first, because containerd collects files without one.
+func (k *Container) prepare(ctx context.Context, c *client, s Spec) ([]*types.Mount, error) {
+	b, existed, err := c.baseOf(ctx, k.id)
+	if err == nil && !existed {
+		b, err = c.newBase(ctx, s.Task.Container.Image)
+	}
+	if err != nil {
+		return nil, err
+	}
+	spec, err := s.runtime(b.Config)
+	if err != nil {
+		return nil, err
+	}
+	k.settings, k.StopSignal = spec.Process, b.Config.StopSignal
+	record := &containers.Container{
+		ID: k.id, Image: b.Image, Labels: map[string]string{ownerLabel: s.Engine.owner()},
+		Runtime: &containers.Container_Runtime{Name: "io.containerd.runc.v2"}, Spec: asJSON(runtimeTypes+"Spec", spec),
+		Snapshotter: b.Snapshotter, SnapshotKey: k.id,
+		Extensions: map[string]*anypb.Any{baseExtension: asJSON(baseExtension, b)},
+	}
+	if existed {
+		err = c.endRun(ctx, k.id)
+	} else {
+		_, err = c.containers.Create(ctx, &containers.CreateContainerRequest{Container: record})
+	}
+	if err != nil {
+		return nil, err
+	}
+	mounts, err := c.files(ctx, k.id, b)
+	if err != nil {
+		return nil, err
+	}
+	user := cmp.Or(s.Task.User, b.Config.User)
+	if user != "" || slices.ContainsFunc(s.Task.Mounts, s.Engine.lacksVolume) {
+		err = withRoot(mounts, filepath.Join(s.Dir, "root"), func(root string) error { return k.readImage(s, root, user) })
+	}
+	if err == nil && (existed || user != "") {
+		record.Spec = asJSON(runtimeTypes+"Spec", spec)
+		mask := &fieldmaskpb.FieldMask{Paths: []string{"spec"}}
+		_, err = c.containers.Update(ctx, &containers.UpdateContainerRequest{Container: record, UpdateMask: mask})
+	}
+	return mounts, err
+}
+
+// files returns the mounts of a container's snapshot, and creates that if it is missing.
+func (c *client) files(ctx context.Context, id string, b base) ([]*types.Mount, error) {
+	made, err := c.snapshots.Prepare(ctx,
+		&snapshots.PrepareSnapshotRequest{Snapshotter: b.Snapshotter, Key: id, Parent: b.Snapshot})
+	if status.Code(err) != codes.AlreadyExists {
+		return made.GetMounts(), err
+	}
+	kept, err := c.snapshots.Mounts(ctx, &snapshots.MountsRequest{Snapshotter: b.Snapshotter, Key: id})
+	return kept.GetMounts(), err
+}
+
+// readImage takes the user's ids and the contents of new volumes from the files below root.
+func (k *Container) readImage(s Spec, root, user string) (err error) {
+	if user != "" {
+		if k.settings.User, err = lookUpUser(root, user); err != nil {
+			return err
+		}
+	}
+	for _, m := range s.Task.Mounts {
+		if s.Engine.lacksVolume(m) {
+			if err := s.Engine.makeVolume(m, root); err != nil {
+				return fmt.Errorf("cannot create volume %s: %w", m.Source, err)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package containerd
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+)
+
+const (
+	// drainIdle ends the output of a command that has ended, because its children may keep the files open.
+	drainIdle = time.Second
+	// drainMost bounds the wait for a reader of the rest.
+	drainMost = time.Minute
+)
+
+// streams connects the standard files of a command with pipes that containerd opens by their paths in /proc. A terminal
+// is made raw, because the command has another one in the container.
+type streams struct {
+	tty          bool
+	given        [3]*os.File // nil: unused
+	ours, theirs [3]*os.File // the ends of the pipes
+	output       sync.WaitGroup
+	ended        atomic.Bool
+}
+
+// openStreams duplicates the files. Without tty, only pipes count.
+func openStreams(files [3]*os.File, tty bool) (*streams, error) {
+	s := &streams{tty: tty}
+	for i, f := range files {
+		if st, err := f.Stat(); err != nil || tty && i == 2 || !tty && st.Mode()&fs.ModeNamedPipe == 0 {
+			continue
+		}
+		if err := control(f, func(fd int) error { return s.open(i, fd) }); err != nil {
+			s.close()
+			return nil, fmt.Errorf("standard files: %w", err)
+		}
+	}
+	return s, nil
+}
+
+func (s *streams) open(i, fd int) error {
+	if s.tty {
+		if _, err := term.MakeRaw(fd); err != nil {
+			return err
+		}
+	}
+	if err := unix.SetNonblock(fd, true); err != nil { // so that Close ends reads and writes
+		return err
+	}
+	fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	s.given[i] = os.NewFile(uintptr(fd), "standard file")
+	if s.ours[i], s.theirs[i], err = os.Pipe(); i == 0 {
+		s.ours[i], s.theirs[i] = s.theirs[i], s.ours[i]
+	}
+	return err
+}
+
+// path returns the path of a standard file for containerd, or "" if it is unused.
+func (s *streams) path(i int) (path string) {
+	_ = control(s.theirs[i], func(fd int) error {
+		path = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), fd)
+		return nil
+	})
+	return path
+}
+
+// copy starts copying after containerd has opened the paths.
+func (s *streams) copy() {
+	if s.given[0] != nil {
+		go func() {
+			_, _ = io.Copy(s.ours[0], s.given[0]) // every error is the end of the input
+			s.ours[0].Close()
+		}()
+	}
+	for i := 1; i < 3; i++ {
+		if s.given[i] != nil {
+			s.theirs[i].Close()
+			s.output.Go(func() { s.pass(s.given[i], s.ours[i]) })
+		}
+	}
+}
+
+func (s *streams) pass(to, from *os.File) {
+	for buf := make([]byte, 16<<10); ; {
+		if s.ended.Load() {
+			_ = from.SetReadDeadline(time.Now().Add(drainIdle))
+		}
+		n, err := from.Read(buf)
+		if err != nil {
+			return
+		}
+		_, _ = to.Write(buf[:n]) // if the reader has gone, the output is dropped, or the command would block
+	}
+}
+
+// size returns the size of the terminal, or nil.
+func (s *streams) size() (box *specs.Box) {
+	_ = control(s.given[0], func(fd int) error {
+		width, height, err := term.GetSize(fd)
+		if err == nil && height > 0 {
+			box = &specs.Box{Height: uint(height), Width: uint(width)}
+		}
+		return err
+	})
+	return box
+}
+
+// close passes on the rest of the output, and closes all files.
+func (s *streams) close() {
+	closeAll := func() {
+		for _, f := range slices.Concat(s.given[:], s.ours[:], s.theirs[:]) {
+			f.Close()
+		}
+	}
+	s.ended.Store(true)
+	for _, f := range s.ours[1:] {
+		_ = f.SetReadDeadline(time.Now().Add(drainIdle)) // it may be nil
+	}
+	limit := time.AfterFunc(drainMost, closeAll)
+	s.output.Wait()
+	limit.Stop()
+	closeAll()
+}

@@ -1,0 +1,168 @@
+package process
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"syscall"
+	"time"
+
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+)
+
+// containerArg follows ShimArg for the shim of a container. It stays in the daemon's pid namespace, as containerd does.
+const containerArg = "container"
+
+// containerSpec returns the description of a workload's container, or nil if it has none.
+func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*containerd.Spec, error) {
+	if spec.Container == nil {
+		return nil, nil
+	}
+	s := &containerd.Spec{
+		Engine: p.Containers.Config, Task: spec,
+		Capabilities: spec.Privileges.Capabilities(p.Privileges.Capabilities(^uint64(0)) & containerd.DefaultCapabilities()),
+	}
+	s.Task.Ulimits, s.Task.Privileges.NoNewPrivileges = nil, &c.NoNewPrivileges
+	for _, u := range c.Ulimits {
+		s.Task.Ulimits = append(s.Task.Ulimits, withinKernel(u))
+	}
+	var err error
+	if s.Dir, err = filepath.Abs(dir); err == nil && spec.Container.Init {
+		s.Init = []string{"", ShimArg, initArg}
+		s.Init[0], err = os.Executable()
+	}
+	p.Containers.Expect(spec.ID)
+	return s, err
+}
+
+// runContainer is the work of a shim whose command runs in a container.
+func (s *shim) runContainer() error {
+	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, ""); err != nil {
+		return fmt.Errorf("keep the mounts apart: %w", err)
+	}
+	f, err := openStandard(s.spec)
+	if err != nil {
+		return err
+	}
+	gc := debug.SetGCPercent(400) // the start allocates much, once
+	k, err := containerd.Start(*s.spec.Container, f.theirs)
+	debug.SetGCPercent(gc)
+	closeAll(f.theirs[:])
+	if err != nil {
+		s.end(failureCode(err), err.Error())
+		return nil
+	}
+	s.mu.Lock()
+	s.container, s.inside = k, map[execKey]*containerd.Process{}
+	if CheckSignal(k.StopSignal) == nil {
+		s.rec.StopSignal = k.StopSignal
+	}
+	if s.rec.Stopping {
+		_ = k.Signal(syscall.SIGKILL)
+	}
+	output := s.copyOutput(f)
+	s.running(k.PID)
+	s.mu.Unlock()
+	debug.FreeOSMemory()
+
+	k.Wait()
+	s.mu.Lock()
+	s.container, s.rec.Exiting, s.rec.OOMKilled = nil, true, k.OOMKilled()
+	s.tell()
+	s.mu.Unlock()
+	code, err := k.Finish()
+	why := ""
+	if err != nil {
+		why = err.Error()
+	}
+	s.endAfter(output, code, why)
+	return nil
+}
+
+// failureCode returns the exit status for an error of a start, like a shell.
+func failureCode(err error) int {
+	switch {
+	case errors.Is(err, executor.ErrNotFound):
+		return 127
+	case errors.Is(err, executor.ErrNotExecutable):
+		return 126
+	}
+	return 125
+}
+
+func (s *shim) startInside(x executor.Exec) (*containerd.Process, error) {
+	s.mu.Lock()
+	k := s.container
+	s.mu.Unlock()
+	if k == nil {
+		return nil, errGone
+	}
+	return k.Exec(x)
+}
+
+// execInside is exec for a container.
+func (s *shim) execInside(c *net.UnixConn, req request, files [3]*os.File) {
+	p, err := s.startInside(executor.Exec{
+		Command: req.Command, Env: req.Env, Dir: req.Dir, User: req.User, TTY: req.TTY,
+		Stdin: files[0], Stdout: files[1], Stderr: files[2],
+	})
+	closeAll(files[:])
+	if err != nil {
+		s.reply(c, req.Seq, err)
+		return
+	}
+	key := execKey{c, req.Seq}
+	s.mu.Lock()
+	if s.inside[key] = p; !s.clients[c] {
+		go p.Signal(syscall.SIGKILL)
+	}
+	s.mu.Unlock()
+	s.reply(c, req.Seq, nil)
+	code, _ := p.Wait() // the status tells a failure, too
+	s.mu.Lock()
+	delete(s.inside, key)
+	s.mu.Unlock()
+	s.say(c, message{Exec: req.Seq, Code: code})
+}
+
+// probeInside runs a health check in the container. If containerd fails, the error is executor.ErrUnavailable.
+func (s *shim) probeInside(command []string, timeout time.Duration) error {
+	p, err := s.startInside(executor.Exec{Command: command})
+	if err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() {
+		code, err := p.Wait()
+		if code != 0 {
+			err = cmp.Or(err, fmt.Errorf("%s ended with status %d", command[0], code))
+		}
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(timeout):
+	}
+	if p.Signal(syscall.SIGKILL) != nil { // it has ended, or nobody can tell
+		return executor.ErrUnavailable
+	}
+	return fmt.Errorf("%s took longer than %s", command[0], timeout)
+}
+
+// resize passes the size of a terminal on to a container: to a command of exec, or else to its own.
+func (s *shim) resize(key execKey) {
+	s.mu.Lock()
+	k, p := s.container, s.inside[key]
+	s.mu.Unlock()
+	if p != nil {
+		p.Resize()
+	} else if k != nil {
+		k.Resize()
+	}
+}

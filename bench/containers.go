@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	labs "github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labimage"
+)
+
+const containerRuns = 3
+
+// Both sides start eight containers at a time, with a seccomp filter. Only swarmnet's get a network and a log.
+const (
+	startByCtr = "seq 100 | xargs -P 8 -I N ctr -n swarmnet run -d --null-io --seccomp --cgroup /bench-$$-N " +
+		"localhost/sleep:1 cN"
+	removeByCtr = "seq 100 | xargs -P 8 -I N sh -c 'ctr -n swarmnet t rm -f cN; ctr -n swarmnet c rm cN'"
+	startOurs   = "swarmnet service create --name many --replicas 100 --network app --image localhost/sleep:1"
+	removeOurs  = "swarmnet service rm many"
+	allStarted  = "test $(ctr -n swarmnet t ls | grep -c RUNNING) = 100"
+	allRemoved  = `while [ "$(ctr -n swarmnet c ls -q; swarmnet ps -aq; swarmnet service ls -q)" ]; do sleep 1; done`
+)
+
+// manyContainers starts 100 containers on one node, in turns by ctr and as a service.
+func manyContainers(ctx context.Context, _ *lab, out io.Writer) error {
+	busybox, err := labimage.Busybox()
+	if err == nil {
+		err = labs.CanRunContainerd()
+	}
+	if err != nil {
+		fmt.Fprintln(out, "left out:", err)
+		return nil
+	}
+	name := fmt.Sprint("bench-images-", os.Getpid())
+	l, err := labs.Up(ctx, labs.Config{Name: name, Managers: 1, Binary: os.Getenv("SWARMNET_BIN"), Bound: true})
+	if err != nil {
+		return err
+	}
+	defer l.Down()
+	timed := func(script string) float64 { // it does nothing after an error
+		began := time.Now()
+		if err == nil {
+			var r labs.Result
+			if r, err = l.Run(ctx, "n1", "sh", "-ec", script); r.Code != 0 {
+				err = fmt.Errorf("%s: status %d: %s", script, r.Code, r.Stderr)
+			}
+		}
+		return time.Since(began).Seconds()
+	}
+	image := labimage.New(map[string]any{"Cmd": []string{"/bin/sleep", "1d"}, "StopSignal": "SIGKILL"}, busybox)
+	archive := filepath.Join(l.Dir(), "sleep.tar")
+	if err := os.WriteFile(archive, image.Archive("localhost/sleep:1"), 0o644); err != nil {
+		return err
+	}
+	if err = l.StartContainerd(ctx, "n1"); err == nil {
+		err = l.WaitContainerd(ctx, "n1")
+	}
+	timed("swarmnet network create -d overlay app; swarmnet image load -i " + archive)
+	var ctr, ours sample
+	for range containerRuns {
+		ctr = append(ctr, timed(startByCtr))
+		timed(allStarted + "\n" + removeByCtr + "\n" + allRemoved)
+		ours = append(ours, timed(startOurs))
+		timed(allStarted + "\n" + removeOurs + "\n" + allRemoved)
+	}
+	if err == nil {
+		table(out, row{"ctr run", "s", ctr}, row{"service create", "s", ours}, row{"ratio", "×", ratios(ours, ctr)})
+	}
+	return err
+}

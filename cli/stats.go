@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// statsInterval is the time between two readings. The share of processor time refers to it.
+const statsInterval = time.Second
+
+type statsRow struct{ ID, Name, CPUPerc, MemUsage, NetIO, PIDs string }
+
+// statsReader keeps the last two readings.
+type statsReader struct {
+	a           *app
+	refs        []string
+	redraw      bool
+	before, now map[string]*pb.SandboxStats
+}
+
+func (a *app) statsCmd() *cobra.Command {
+	var once bool
+	r := &statsReader{a: a}
+	cmd := lsCmd(a, lister[*pb.SandboxStats, statsRow]{
+		use: "stats [NAME…]", short: "Show the consumption of this node's sandboxes",
+		long: `Show the processor time, memory and traffic of the running sandboxes and tasks on this node. 100% is
+one processor. NET I/O has the bytes received and sent.
+
+Like docker stats, but the table is only renewed on a terminal, and there is no BLOCK I/O.`,
+		example: "  swarmnet stats\n  swarmnet stats --no-stream --format json db",
+		columns: []column[statsRow]{
+			{"SANDBOX ID", "ID"}, {"NAME", "Name"}, {"CPU %", "CPUPerc"}, {"MEM USAGE / LIMIT", "MemUsage"},
+			{"NET I/O", "NetIO"}, {"PIDS", "PIDs"},
+		},
+		quiet: func(r statsRow) string { return r.ID }, list: r.next, row: r.row,
+	})
+	table := cmd.RunE
+	cmd.Args, cmd.ValidArgsFunction = cobra.ArbitraryArgs, a.completeSandboxes(0, running)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		r.refs, r.redraw = args, !once && isTerminal(a.stdout)
+		for {
+			err := table(cmd, nil)
+			if r.redraw && cmd.Context().Err() != nil {
+				return nil
+			}
+			if err != nil || !r.redraw {
+				return err
+			}
+		}
+	}
+	cmd.Flags().BoolVar(&once, "no-stream", false, "show one table and end")
+	return cmd
+}
+
+// next returns the reading after another interval.
+func (r *statsReader) next(ctx context.Context, _ bool) ([]*pb.SandboxStats, error) {
+	if r.now == nil {
+		if _, err := r.read(ctx); err != nil {
+			return nil, err
+		}
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(statsInterval):
+	}
+	all, err := r.read(ctx)
+	if err == nil && r.redraw {
+		fmt.Fprint(r.a.stdout, "\033[H\033[J")
+	}
+	sortBy(all, func(s *pb.SandboxStats) string { return naturalKey(s.GetName()) })
+	return all, err
+}
+
+func (r *statsReader) read(ctx context.Context) ([]*pb.SandboxStats, error) {
+	local, err := r.a.node(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := local.Stats(ctx, &pb.StatsRequest{Refs: r.refs})
+	r.before, r.now = r.now, map[string]*pb.SandboxStats{}
+	for _, s := range resp.GetSandboxes() {
+		r.now[s.GetId()] = s
+	}
+	return resp.GetSandboxes(), err
+}
+
+func (r *statsReader) row(s *pb.SandboxStats, noTrunc bool) statsRow {
+	cpu, limit := "-", "-"
+	if was := r.before[s.GetId()]; was != nil {
+		used := max(0, s.GetCpu().AsDuration()-was.GetCpu().AsDuration())
+		cpu = fmt.Sprintf("%.2f%%", 100*used.Seconds()/max(statsInterval, s.GetAt().AsTime().Sub(was.GetAt().AsTime())).Seconds())
+	}
+	if s.GetMemoryLimit() != 0 {
+		limit = binarySize(s.GetMemoryLimit())
+	}
+	return statsRow{
+		ID: shortID(s.GetId(), noTrunc), Name: s.GetName(), CPUPerc: cpu, PIDs: fmt.Sprint(s.GetPids()),
+		MemUsage: binarySize(s.GetMemory()) + " / " + limit,
+		NetIO:    decimalSize(s.GetReceived()) + " / " + decimalSize(s.GetSent()),
+	}
+}
+
+func decimalSize[N int64 | uint64](n N) string {
+	return scaled(float64(n), 1000, "B", "kB", "MB", "GB", "TB", "PB")
+}
+
+func binarySize(n uint64) string {
+	return scaled(float64(n), 1024, "B", "KiB", "MiB", "GiB", "TiB", "PiB")
+}
+
+func scaled(n, step float64, units ...string) string {
+	for n >= step && len(units) > 1 {
+		n, units = n/step, units[1:]
+	}
+	return fmt.Sprintf("%.4g%s", n, units[0])
+}

@@ -1,0 +1,59 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
+)
+
+// volumesName is the entry of the data directory with the volumes.
+const volumesName = "volumes"
+
+// firstLookTimeout bounds the time by which a hanging containerd delays the daemon's start.
+const firstLookTimeout = 3 * time.Second
+
+// openContainerd returns the engine of this node after a first look. The engine is valid even with an error.
+func (c Config) openContainerd(ctx context.Context) (*containerd.Engine, error) {
+	ctx, cancel := context.WithTimeout(ctx, firstLookTimeout)
+	defer cancel()
+	if c.Containerd != "" {
+		c.Containerd = absolute(c.Containerd)
+	}
+	e := containerd.New(containerd.Config{
+		Socket: c.Containerd, Cgroup: cgroup.Containers(c.DataDir),
+		Volumes:    filepath.Join(absolute(c.DataDir), volumesName),
+		Registries: containerd.Registries{Insecure: c.InsecureRegistries},
+	})
+	return e, e.Look(ctx)
+}
+
+func (c Config) containerdFacts(ctx context.Context) *doctor.Containerd {
+	e, err := c.openContainerd(ctx)
+	defer e.Close()
+	if err != nil {
+		return &doctor.Containerd{Err: err.Error()}
+	}
+	return &doctor.Containerd{Version: e.Version()}
+}
+
+// removeImages removes all images after the containers. Volumes stay, because they hold the users' data.
+func removeImages(ctx context.Context, e *containerd.Engine) error {
+	_ = os.Remove(e.Volumes) // if it is empty
+	if e.Version() == "" {
+		return nil
+	}
+	for {
+		all, err := e.Images(ctx)
+		if err != nil || len(all) == 0 {
+			return err
+		}
+		if err := e.RemoveImage(ctx, all[0].Ref.String(), true); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// pullReportInterval is the least time between two messages with the progress of a pull.
+const pullReportInterval = 100 * time.Millisecond
+
+// imagesServer serves the images and volumes of this node.
+type imagesServer struct {
+	pb.UnimplementedImagesServer
+	d *daemon
+}
+
+func imageError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, containerd.ErrNotFound):
+		return status.Error(codes.NotFound, err.Error())
+	case errors.Is(err, executor.ErrUnavailable):
+		return status.Errorf(codes.FailedPrecondition, "%v: see `swarmnet doctor`", err)
+	}
+	return status.Error(codes.FailedPrecondition, err.Error())
+}
+
+func imagesToProto(all ...containerd.Image) (out []*pb.Image) {
+	for _, im := range all {
+		m := &pb.Image{
+			Repository: im.Ref.Repository(), Tag: im.Ref.Tag, Digest: im.Ref.Digest, Size: im.Size, ExposedPorts: im.Ports,
+		}
+		if !im.Created.IsZero() {
+			m.Created = timestamppb.New(im.Created)
+		}
+		out = append(out, m)
+	}
+	return out
+}
+
+func imageRequest(req *pb.ImageRequest) (swarmnet.ImageRef, swarmnet.PullPolicy, error) {
+	ref, err := swarmnet.ParseImage(req.GetImage())
+	policy, policyErr := wire.PullPolicyFromProto(req.GetPull())
+	if err = cmp.Or(err, policyErr); err != nil {
+		err = badRequest(err)
+	}
+	return ref, policy, err
+}
+
+func (s imagesServer) ResolveImage(ctx context.Context, req *pb.ImageRequest) (*pb.ResolveImageResponse, error) {
+	ref, policy, err := imageRequest(req)
+	if err != nil {
+		return nil, err
+	}
+	digest, warning, err := s.d.containers.Resolve(ctx, ref, policy)
+	return &pb.ResolveImageResponse{Digest: digest, Warning: warning}, imageError(err)
+}
+
+func (s imagesServer) PullImage(req *pb.ImageRequest, stream pb.Images_PullImageServer) error {
+	ref, policy, err := imageRequest(req)
+	if err != nil {
+		return err
+	}
+	var told time.Time
+	im, err := s.d.containers.Pull(stream.Context(), ref, policy, func(done, total int64) {
+		if done == total || time.Since(told) >= pullReportInterval {
+			told = time.Now()
+			_ = stream.Send(&pb.PullProgress{Done: done, Total: total}) // the pull ends with the stream
+		}
+	})
+	if err != nil {
+		return imageError(err)
+	}
+	return stream.Send(&pb.PullProgress{Image: imagesToProto(im)[0]})
+}
+
+func (s imagesServer) LoadImages(stream pb.Images_LoadImagesServer) error {
+	r, w := io.Pipe()
+	defer r.Close()
+	go func() {
+		var m *pb.LoadImagesRequest
+		var err error
+		for err == nil {
+			if m, err = stream.Recv(); err == nil {
+				_, err = w.Write(m.GetData())
+			}
+		}
+		w.CloseWithError(err)
+	}()
+	loaded, err := s.d.containers.Load(stream.Context(), r)
+	if err != nil {
+		return imageError(err)
+	}
+	return stream.SendAndClose(&pb.ImageList{Images: imagesToProto(loaded...)})
+}
+
+func (s imagesServer) ListImages(ctx context.Context, _ *pb.ListImagesRequest) (*pb.ImageList, error) {
+	all, err := s.d.containers.Images(ctx)
+	return &pb.ImageList{Images: imagesToProto(all...)}, imageError(err)
+}
+
+func (s imagesServer) RemoveImage(ctx context.Context, req *pb.RemoveImageRequest) (*pb.RemoveImageResponse, error) {
+	return &pb.RemoveImageResponse{}, imageError(s.d.containers.RemoveImage(ctx, req.GetRef(), req.GetForce()))
+}
+
+// volumeUsers returns the names of the sandboxes and tasks that mount each volume.
+func (s imagesServer) volumeUsers(ctx context.Context) (map[string][]string, error) {
+	a, err := s.d.awaitAgent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	users := map[string][]string{}
+	for _, sb := range allSandboxes(a) {
+		for _, m := range sb.Spec.Task.Mounts {
+			if m.Type == swarmnet.MountVolume && !slices.Contains(users[m.Source], sb.Spec.Name) {
+				users[m.Source] = append(users[m.Source], sb.Spec.Name)
+			}
+		}
+	}
+	return users, nil
+}
+
+func (s imagesServer) ListVolumes(ctx context.Context, _ *pb.ListVolumesRequest) (*pb.ListVolumesResponse, error) {
+	users, err := s.volumeUsers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListVolumesResponse{}
+	names, err := s.d.containers.VolumeNames()
+	for _, name := range names {
+		resp.Volumes = append(resp.Volumes, &pb.Volume{Name: name, Path: s.d.containers.VolumePath(name), Users: users[name]})
+	}
+	return resp, imageError(err)
+}
+
+func (s imagesServer) RemoveVolume(ctx context.Context, req *pb.ObjectRef) (*pb.RemoveVolumeResponse, error) {
+	users, err := s.volumeUsers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if by := users[req.GetRef()]; len(by) > 0 {
+		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is used by %s: remove that first", req.GetRef(), by[0])
+	}
+	return &pb.RemoveVolumeResponse{}, imageError(s.d.containers.RemoveVolume(req.GetRef()))
+}

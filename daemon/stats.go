@@ -1,0 +1,88 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// allSandboxes returns the tasks on this node and its own sandboxes.
+func allSandboxes(a *agent.Agent) []swarmnet.Sandbox {
+	all := a.Tasks()
+	for _, sb := range a.Sandboxes() {
+		all = append(all, sb.Sandbox)
+	}
+	return all
+}
+
+func (s *localServer) Stats(ctx context.Context, req *pb.StatsRequest) (*pb.StatsResponse, error) {
+	a, err := s.d.awaitAgent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var chosen []swarmnet.Sandbox
+	for _, ref := range req.GetRefs() {
+		sb, err := s.find(a, ref)
+		if err != nil {
+			return nil, err
+		}
+		if chosen = append(chosen, sb); sb.State != swarmnet.SandboxRunning {
+			return nil, notRunning(sb)
+		}
+	}
+	if len(chosen) == 0 {
+		chosen = allSandboxes(a)
+	}
+	resp := &pb.StatsResponse{}
+	for _, sb := range chosen {
+		if sb.State == swarmnet.SandboxRunning {
+			resp.Sandboxes = append(resp.Sandboxes, statsOf(a, sb))
+		}
+	}
+	return resp, nil
+}
+
+// statsOf reads the cgroups of a sandbox. If they lack a figure, it adds up that of the processes.
+func statsOf(a *agent.Agent, sb swarmnet.Sandbox) *pb.SandboxStats {
+	u, sum := cgroup.UsageOf(sb.Status.PID, string(sb.ID)), cgroup.Usage{}
+	if u.CPU == 0 || u.Memory == 0 || u.Pids == 0 {
+		procs, _ := a.Processes(sb.ID) // it may have ended
+		for _, p := range procs {
+			sum = cgroup.Usage{CPU: sum.CPU + p.CPU, Memory: sum.Memory + p.Memory, Pids: sum.Pids + 1}
+		}
+	}
+	m := &pb.SandboxStats{
+		Id: string(sb.ID), Name: sb.Spec.Name, At: timestamppb.Now(), Cpu: durationpb.New(cmp.Or(u.CPU, sum.CPU)),
+		Memory: cmp.Or(u.Memory, sum.Memory), MemoryLimit: sb.Spec.Task.Resources.Limits.MemoryBytes,
+		Pids: cmp.Or(u.Pids, sum.Pids),
+	}
+	if sb.Spec.Mode != swarmnet.ModeHost {
+		m.Received, m.Sent = traffic(sb.Status.PID)
+	}
+	return m
+}
+
+// traffic returns the bytes on all interfaces but loopback in the network namespace of a process.
+func traffic(pid int) (received, sent uint64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", pid))
+	for line := range strings.Lines(string(text)) {
+		name, counters, _ := strings.Cut(line, ":")
+		if f := strings.Fields(counters); len(f) > 8 && strings.TrimSpace(name) != "lo" {
+			in, _ := strconv.ParseUint(f[0], 10, 64)
+			out, _ := strconv.ParseUint(f[8], 10, 64)
+			received, sent = received+in, sent+out
+		}
+	}
+	return received, sent
+}

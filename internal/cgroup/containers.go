@@ -1,0 +1,68 @@
+package cgroup
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const mountPoint = "/sys/fs/cgroup"
+
+// Containers returns the path, in each hierarchy, below which runc makes the groups of a daemon's containers.
+func Containers(dataDir string) string {
+	return Group{{Path: "/"}}.Daemon(dataDir)[0].Path + ".containers"
+}
+
+// Everywhere returns the group with a path in each hierarchy that has it.
+func Everywhere(path string) (g Group) {
+	hierarchies := []string{mountPoint}
+	if !exists(mountPoint, "cgroup.controllers") {
+		hierarchies = children(mountPoint)
+	}
+	for _, h := range hierarchies {
+		if exists(h, path) {
+			g = append(g, Dir{Path: filepath.Join(h, path)})
+		}
+	}
+	return g
+}
+
+// RemoveEmpty removes the group unless it has processes or other groups.
+func (g Group) RemoveEmpty() {
+	for _, d := range g {
+		_ = unix.Rmdir(d.Path)
+	}
+}
+
+// Usage is the consumption of a task. A field is 0 if no cgroup counts it.
+type Usage struct {
+	CPU    time.Duration
+	Memory uint64 // without cached files that the kernel would drop first
+	Pids   uint64 // processes and threads
+}
+
+// UsageOf reads those groups of a process that are named after its task.
+func UsageOf(pid int, task string) (u Usage) {
+	for line := range strings.Lines(read(fmt.Sprint("/proc/", pid), "cgroup")) {
+		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(f) != 3 || filepath.Base(f[2]) != task {
+			continue
+		}
+		dir := filepath.Join(mountPoint, f[1], f[2])
+		number := func(file, key string) uint64 { // of the two versions' files, one exists
+			_, rest, _ := strings.Cut("\n"+read(dir, file), "\n"+key)
+			value, _, _ := strings.Cut(rest, "\n")
+			n, _ := strconv.ParseUint(value, 10, 64)
+			return n
+		}
+		u.CPU += time.Duration(number("cpuacct.usage", "") + 1000*number("cpu.stat", "usage_usec "))
+		memory := number("memory.usage_in_bytes", "") + number("memory.current", "")
+		u.Memory += memory - min(memory, number("memory.stat", "inactive_file "))
+		u.Pids += number("pids.current", "")
+	}
+	return u
+}

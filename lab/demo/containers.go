@@ -1,0 +1,72 @@
+package demo
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labimage"
+)
+
+const (
+	image         = "localhost/whoami:1"
+	containerPort = 8090
+)
+
+func (t *tour) containers(ctx context.Context) error {
+	err := lab.CanRunContainerd()
+	var archive string
+	if err == nil {
+		archive, err = t.makeImage()
+	}
+	if err != nil {
+		t.say("This part is left out: " + err.Error() + ".")
+		return nil
+	}
+	t.say("containerd starts on n1 and n2. They load an image that was just made of this program, so no registry is asked.")
+	if err := t.loadImage(ctx, archive, "n1", "n2"); err != nil {
+		return err
+	}
+	for _, line := range []string{
+		"service create --name shop --replicas 3 --network app --publish 8090:80 --image " + image, "service ps shop",
+	} {
+		if _, err := t.show(ctx, "n1", strings.Fields(line)...); err != nil {
+			return err
+		}
+	}
+	ask := func() ([]probe.Reply, error) { return t.ask(ctx, 60, t.url("n3", containerPort)) }
+	if err := untilAll(ask); err != nil {
+		return err
+	}
+	replies, err := ask()
+	s := count(replies)
+	t.check(s.failed == 0 && len(s.tasks) == 3, "60 requests to n3, which has no containerd, reached %d containers on %s%s",
+		len(s.tasks), spread(s.nodes), s.firstErr)
+	t.check(s.clients[t.lab.Addr(lab.Outside).String()] == 60, "they saw the client's own address: %s", spread(s.clients))
+	return err
+}
+
+// makeImage returns the path of an archive with an image of this program.
+func (t *tour) makeImage() (string, error) {
+	im, err := labimage.Whoami("/proc/self/exe")
+	if err != nil {
+		return "", err
+	}
+	archive := filepath.Join(t.lab.Dir(), "whoami.tar")
+	return archive, os.WriteFile(archive, im.Archive(image), 0o644)
+}
+
+func (t *tour) loadImage(ctx context.Context, archive string, nodes ...string) error {
+	for _, n := range nodes {
+		if err := t.lab.StartContainerd(ctx, n); err != nil {
+			return err
+		}
+		if _, err := t.show(ctx, n, "image", "load", "-i", archive); err != nil {
+			return err
+		}
+	}
+	return t.lab.WaitContainerd(ctx, nodes...)
+}
