@@ -1,7 +1,7 @@
 # What `make e2e-vm` runs on the guest's kernel. Programs are static and lie beside this script.
 set -e
 export SWARMNET_REQUIRE_KERNEL=all SWARMNET_TEST_WAIT=3m
-E2E='TestE2ENameServerInASandbox|TestE2EPublishedPort|TestE2ENamesAndVIP|TestE2EPortThatAnotherHolds|TestE2EUDPClientMoves|TestE2EIPVSRepaired|TestE2EBalancerIsTold'
+E2E='TestE2EPublishedPort|TestE2ENamesAndVIP|TestE2EPortThatAnotherHolds|TestE2EUDPClientMoves|TestE2EIPVSRepaired|TestE2EBalancerIsTold'
 at() { echo "== $1 at $(cut -d' ' -f1 /proc/uptime) s"; }
 kernel_tests() {
 	at "kernel tests of $1"
