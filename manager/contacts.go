@@ -13,12 +13,13 @@ const (
 )
 
 // findMembers looks for other members at the addresses in Config.Contacts, until this manager knows a leader. This is
-// necessary if all managers have new addresses, because the addresses that they remember are then wrong.
+// necessary if all managers have new addresses, because the addresses that they remember are then wrong. It repeats
+// its findings, because the node forgets them if it applies an old change of that member from its log afterwards.
 func (m *Manager) findMembers(ctx context.Context, node *raftnode.Node) error {
-	found := map[string]bool{}
+	logged := map[string]bool{}
 	for len(m.cfg.Contacts) > 0 && node.Status().Leader == 0 {
 		for _, addr := range m.cfg.Contacts {
-			if addr == m.cfg.AdvertiseAddr || found[addr] {
+			if addr == m.cfg.AdvertiseAddr {
 				continue
 			}
 			dialCtx, cancel := context.WithTimeout(ctx, contactTimeout)
@@ -29,8 +30,8 @@ func (m *Manager) findMembers(ctx context.Context, node *raftnode.Node) error {
 				return nil
 			case err != nil:
 				m.log.Info("no manager answers at an address from --manager-addr", "addr", addr, "err", err)
-			case node.Found(string(id), addr):
-				found[addr] = true
+			case node.Found(string(id), addr) && !logged[addr]:
+				logged[addr] = true
 				m.log.Info("found a manager at an address from --manager-addr", "addr", addr, "manager", id)
 			}
 		}
