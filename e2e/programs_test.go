@@ -89,7 +89,8 @@ func TestE2EOldPrograms(t *testing.T) {
 	}
 	run := func(t *testing.T, script string) {
 		c := up(t)
-		c.must("n1", "service", "create", "--name", "newer", "--", "swarmnet", "whoami")
+		c.must("n1", "service", "create", "--name", "newer", "--reserve-memory", "8M", "--cap-drop", "NET_RAW",
+			"--ulimit", "nofile=512", "--placement-pref", "spread=node.labels.zone", "--", "swarmnet", "whoami")
 		spec := func() string { return c.must("n1", "service", "inspect", "newer", "--format", "{{json .Spec}}") }
 		before := spec()
 		c.runExample("n1", script)
