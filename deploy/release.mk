@@ -2,7 +2,7 @@
 DIST      ?= dist
 ARCHS     ?= amd64 arm64
 PACKER    := .cache/release/release
-HOSTS     := $(CURDIR)/.cache/hosts
+HOSTS     := .cache/hosts
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 
 .PHONY: packages release test-deploy e2e-hosts e2e-hosts-vm hosts-packages
@@ -19,7 +19,7 @@ packages release: $(PACKER)
 
 # nfpm and the libraries for images and components live in a module apart.
 $(PACKER): $(wildcard tools/release/*)
-	cd tools/release && $(GO) build -o $(CURDIR)/$@ .
+	cd tools/release && $(GO) build -o ../../$@ .
 
 # Two releases are equal, `go install` works, and the files for Vagrant and Kind are valid.
 test-deploy:
@@ -27,7 +27,7 @@ test-deploy:
 
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
-ONHOSTS = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(HOSTS) $(TEST) -count=1 -timeout 40m -v ./e2e/hosts
+ONHOSTS = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 -timeout 40m -v ./e2e/hosts
 e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(HOSTS)/root)
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 

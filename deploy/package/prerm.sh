@@ -9,7 +9,8 @@ esac
 if booted; then
   /usr/bin/swarmnet daemon reset --check "$@" >/dev/null
   systemctl stop swarmnet.service
-  /usr/bin/swarmnet daemon reset "$@"
+  # A host on which swarmnet cannot work must still be able to remove it.
+  /usr/bin/swarmnet daemon reset --force "$@" || echo "swarmnet: reboot this host to remove the rest" >&2
   systemctl reset-failed swarmnet.service 2>/dev/null || true
 elif live && [ -d /run/swarmnet ]; then
   /usr/bin/swarmnet daemon reset "$@"

@@ -42,6 +42,11 @@ func TestUnitAndDeb(t *testing.T) {
 		s.must("n1", "echo 'log-level: warn' >/etc/swarmnet/daemon.yaml")
 		s.await("n1", "swarmnet node ls")
 
+		// A removal in a chroot does not act on the running system.
+		s.must("n1", `unshare --mount sh -ec 'mount -t tmpfs tmpfs /mnt; cp -d /bin /lib* /mnt
+			for dir in usr proc run dev; do mkdir /mnt/$dir; mount --rbind /$dir /mnt/$dir; done
+			chroot /mnt sh -s remove </var/lib/dpkg/info/swarmnet.prerm'; swarmnet node ls`)
+
 		// An upgrade keeps the configuration and the administrator's choices.
 		s.must("n1", `systemctl disable --now swarmnet; dpkg -i /packages/new/*.deb; grep warn /etc/swarmnet/daemon.yaml
 			test "$(systemctl is-enabled swarmnet) $(systemctl is-active swarmnet)" = "disabled inactive"`)
@@ -91,8 +96,11 @@ func TestDebiansKernel(t *testing.T) {
 	s.must("n2", "dpkg -i /packages/old/*.deb; swarmnet cluster join --token "+token+" "+s.addr("n1"))
 	s.answers(2, "n1", "n2")
 	s.must("n2", "nsenter --net=/run/swarmnet/netns/fabric grep Masq /proc/net/ip_vs")
+	const limited = "grep -rx 67108864 --include memory.max /sys/fs/cgroup/system.slice/swarmnet.service"
+	s.must("n2", "swarmnet run -d --memory 64m -- sleep 10000; "+limited)
 	s.undisturbed("n2", func() {
 		s.must("n2", "dpkg -i /packages/new/*.deb; "+runsNewVersion)
+		s.await("n2", limited)
 		s.answers(2, "n1", "n2")
 	})
 	s.must("n2", "dpkg --purge swarmnet")

@@ -84,10 +84,26 @@ func TestRelease(t *testing.T) {
 		check(t, err)
 		check(t, validate.Image(image))
 		if arch == runtime.GOARCH {
-			sh(t, dir, `{ usr/bin/swarmnet --host unix://$PWD/none version || :; } | grep -F v0.9.0-rc.1`)
+			sh(t, dir, runImage, name+".image.tar")
 		}
 	}
 }
+
+// runImage runs the daemon with the files of an image alone, on the network of a lab's host, as the DaemonSet does. It
+// joins the lab's cluster and runs a task.
+const runImage = `mkdir -p root/{proc,dev,old}; tar -xOf "$1" --wildcards '*.tar.gz' | tar -xz -C root
+	touch root/etc/{hosts,hostname,resolv.conf}
+	lab() { ./swarmnet lab --name packages-$$ "$@"; }
+	pod() { ./swarmnet --host "unix://$PWD/root/run/swarmnet/swarmnet.sock" "$@"; }
+	trap 'lab down; wait' EXIT
+	lab up
+	lab exec outside -- unshare --mount --pid --fork sh -ec 'PATH=$PATH:/usr/sbin:/sbin; mount --bind root root; cd root
+		mount -t proc proc proc; mount --rbind /dev dev; pivot_root . old; exec /usr/bin/swarmnet daemon --hostname pod' &
+	until pod cluster info; do kill -0 $!; sleep 0.1; done
+	test $(pod version --format '{{.Daemon.Version}}') = v0.9.0-rc.1
+	pod cluster join --token $(lab exec n1 -- swarmnet cluster join-token -q worker) 192.0.2.1
+	lab exec n1 -- swarmnet service create --constraint node.hostname==pod --name web -p 8080:80 -- swarmnet whoami
+	lab exec n2 -- swarmnet probe get http://192.0.2.1:8080 | grep pod`
 
 // `go install` gets the module from a local git URL, and its dependencies from the module cache. The program knows its
 // version, and publishes a service.
