@@ -108,7 +108,7 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 			return r, err
 		}
 	}
-	err = r.clearDir(cfg.RunDir, []string{"ended", dataLink})
+	err = r.clearDir(cfg.RunDir, []string{dataLink})
 	return r, err
 }
 

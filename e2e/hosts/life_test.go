@@ -69,7 +69,7 @@ func (s site) fourCommands() {
 	s.answers(3, three...)
 	took := time.Since(began).Round(10 * time.Millisecond)
 	s.t.Logf("all three answer %v after the first command", took)
-	if took > labtest.Patience(time.Minute) { // about fifty times the usual
+	if took > labtest.Patience(time.Minute) { // it takes 11 s on a machine with a load of 35
 		s.t.Error("that is more than a minute")
 	}
 	s.must("n1", "swarmnet node promote "+s.must("n2", "hostname")+" "+s.must("n3", "hostname"))

@@ -51,7 +51,7 @@ func write(dir string) error {
 
 // configuration returns a file with every setting at its default, commented out.
 func configuration(flags *pflag.FlagSet) []byte {
-	out := []byte("# Settings of the swarmnet daemon, with their defaults. After a change, run `systemctl restart swarmnet`.\n")
+	out := []byte("# Settings of the daemon, with their defaults. After a change, run `systemctl restart swarmnet`.\n")
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Name == "config" || f.Hidden {
 			return
