@@ -20,7 +20,8 @@ func TestImageNamesHaveDockersDefaults(t *testing.T) {
 			t.Errorf("%s: %s, %v; want %s", given, got.Full(), err, want)
 		}
 	}
-	for _, given := range []string{"", "Nginx", "a:", "a b", "a//b", "a/../b", "../a", "http://a/b", "a@sha256:0f", "a\n"} {
+	for _, given := range []string{"", "Nginx", "a:", "a b", "a//b", "a/../b", "../a",
+		"http://a/b", "a@sha256:0f", "a\n"} {
 		if got, err := ParseImage(given); err == nil {
 			t.Errorf("%q is accepted as %s", given, got.Full())
 		}

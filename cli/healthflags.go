@@ -46,7 +46,8 @@ func (f *healthFlags) apply(t *swarmnet.TaskSpec) error {
 			return fmt.Errorf("--no-healthcheck and --%s exclude each other", name)
 		}
 	}
-	kinds := slices.DeleteFunc([]string{"health-cmd", "health-tcp", "health-http"}, func(n string) bool { return !changed(n) })
+	kinds := slices.DeleteFunc([]string{"health-cmd", "health-tcp", "health-http"},
+		func(n string) bool { return !changed(n) })
 	if len(kinds) > 1 {
 		return fmt.Errorf("--%s and --%s exclude each other", kinds[0], kinds[1])
 	}

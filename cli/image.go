@@ -71,7 +71,8 @@ func (a *app) imageLsCmd() *cobra.Command {
 An image stays when its tag moves on, because a service may return to it.`,
 		example: "  swarmnet image ls\n  swarmnet image ls -q --filter dangling=true",
 		columns: []column[row]{
-			{"REPOSITORY", "Repository"}, {"TAG", "Tag"}, {"IMAGE ID", "ID"}, {"CREATED", "CreatedSince"}, {"SIZE", "Size"},
+			{"REPOSITORY", "Repository"}, {"TAG", "Tag"}, {"IMAGE ID", "ID"},
+			{"CREATED", "CreatedSince"}, {"SIZE", "Size"},
 		},
 		quiet: func(r row) string { return r.ID }, list: a.listImages,
 		row: func(m *pb.Image, noTrunc bool) row {

@@ -164,7 +164,8 @@ func troubleOf(s sandboxInfo, byID map[swarmnet.TaskID]sandboxInfo) string {
 
 func (l listed) row(now time.Time, noTrunc bool) psRow {
 	return psRow{
-		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name, Command: truncate(strconv.Quote(commandText(l.Spec.Task)), 20, noTrunc),
+		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name,
+		Command:   truncate(strconv.Quote(commandText(l.Spec.Task)), 20, noTrunc),
 		CreatedAt: l.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 -0700 MST"), RunningFor: ago(l.Meta.CreatedAt, now),
 		Status: l.status(now), State: l.State.String(), Ports: strings.Join(publishedText(l.Sandbox), ", "),
 		Networks: strings.Join(l.networks, ","), Labels: labelText(l.Spec.Task.Labels), Service: l.Service,

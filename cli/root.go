@@ -80,7 +80,8 @@ func (a *app) root() *cobra.Command {
 
 func (a *app) sandboxCmds() []*cobra.Command {
 	return []*cobra.Command{a.runCmd(), a.psCmd(), a.execCmd(), a.logsCmd(), a.portCmd(), a.stopCmd(), a.startCmd(),
-		a.restartCmd(), a.killCmd(), a.attachCmd(), a.topCmd(), a.statsCmd(), a.renameCmd(), a.rmCmd(), a.pruneCmd(), a.waitCmd()}
+		a.restartCmd(), a.killCmd(), a.attachCmd(), a.topCmd(), a.statsCmd(), a.renameCmd(), a.rmCmd(),
+		a.pruneCmd(), a.waitCmd()}
 }
 
 // group configures a command that only has subcommands. Without arguments it prints its help. An unknown subcommand

@@ -93,7 +93,8 @@ func (r *statsReader) row(s *pb.SandboxStats, noTrunc bool) statsRow {
 	cpu, limit := "-", "-"
 	if was := r.before[s.GetId()]; was != nil {
 		used := max(0, s.GetCpu().AsDuration()-was.GetCpu().AsDuration())
-		cpu = fmt.Sprintf("%.2f%%", 100*used.Seconds()/max(statsInterval, s.GetAt().AsTime().Sub(was.GetAt().AsTime())).Seconds())
+		passed := max(statsInterval, s.GetAt().AsTime().Sub(was.GetAt().AsTime()))
+		cpu = fmt.Sprintf("%.2f%%", 100*used.Seconds()/passed.Seconds())
 	}
 	if s.GetMemoryLimit() != 0 {
 		limit = binarySize(s.GetMemoryLimit())

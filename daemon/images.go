@@ -43,7 +43,8 @@ func imageError(err error) error {
 func imagesToProto(all ...containerd.Image) (out []*pb.Image) {
 	for _, im := range all {
 		m := &pb.Image{
-			Repository: im.Ref.Repository(), Tag: im.Ref.Tag, Digest: im.Ref.Digest, Size: im.Size, ExposedPorts: im.Ports,
+			Repository: im.Ref.Repository(), Tag: im.Ref.Tag, Digest: im.Ref.Digest,
+			Size: im.Size, ExposedPorts: im.Ports,
 		}
 		if !im.Created.IsZero() {
 			m.Created = timestamppb.New(im.Created)
@@ -143,7 +144,8 @@ func (s imagesServer) ListVolumes(ctx context.Context, _ *pb.ListVolumesRequest)
 	resp := &pb.ListVolumesResponse{}
 	names, err := s.d.containers.VolumeNames()
 	for _, name := range names {
-		resp.Volumes = append(resp.Volumes, &pb.Volume{Name: name, Path: s.d.containers.VolumePath(name), Users: users[name]})
+		resp.Volumes = append(resp.Volumes,
+			&pb.Volume{Name: name, Path: s.d.containers.VolumePath(name), Users: users[name]})
 	}
 	return resp, imageError(err)
 }
@@ -154,7 +156,8 @@ func (s imagesServer) RemoveVolume(ctx context.Context, req *pb.ObjectRef) (*pb.
 		return nil, err
 	}
 	if by := users[req.GetRef()]; len(by) > 0 {
-		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is used by %s: remove that first", req.GetRef(), by[0])
+		return nil, status.Errorf(codes.FailedPrecondition, "volume %s is used by %s: remove that first",
+			req.GetRef(), by[0])
 	}
 	return &pb.RemoveVolumeResponse{}, imageError(s.d.containers.RemoveVolume(req.GetRef()))
 }

@@ -12,7 +12,7 @@ func containers(f Facts) []Finding {
 	default:
 		return []Finding{{
 			Check: "containers", Verdict: Note, Found: "images cannot start here: " + c.Err,
-			Cure: "install and start containerd (apt install containerd), or give the daemon its socket with --containerd",
+			Cure: "install and start containerd (apt install containerd), or set the daemon's --containerd",
 		}}
 	}
 }

@@ -24,8 +24,10 @@ const (
 // appOf returns an image with all settings that a container takes from its image.
 func appOf(t *testing.T, version string) labimage.Image {
 	return labimage.New(map[string]any{
-		"Entrypoint": []string{"echo", "entry"}, "Cmd": []string{"cmd"}, "Env": []string{"PATH=/bin", "A=image", "B=image"},
-		"User": "web", "WorkingDir": "/data", "StopSignal": "SIGUSR1", "ExposedPorts": map[string]any{"81/tcp": struct{}{}},
+		"Entrypoint": []string{"echo", "entry"}, "Cmd": []string{"cmd"},
+		"Env":  []string{"PATH=/bin", "A=image", "B=image"},
+		"User": "web", "WorkingDir": "/data", "StopSignal": "SIGUSR1",
+		"ExposedPorts": map[string]any{"81/tcp": struct{}{}},
 	}, busyboxLayer(t), []labimage.File{
 		{Name: "data/", Mode: 0o700, Owner: 1000}, {Name: "data/version", Mode: 0o644, Data: []byte(version + "\n")},
 	})
@@ -234,7 +236,8 @@ func (p page) typesOnTerminal(line string) {
 
 func (p page) containerHealth() {
 	for _, check := range []string{"--health-cmd 'test -e /tmp/ok'", "--health-http 80/ok", "--health-tcp 81"} {
-		p.types("n1", "run -d --name h --health-interval 200ms --health-retries 1 "+check+" "+inWhoami+" httpd -f -h /tmp")
+		p.types("n1", "run -d --name h --health-interval 200ms --health-retries 1 "+check+" "+
+			inWhoami+" httpd -f -h /tmp")
 		p.printsSoon("<unhealthy>", "inspect", "h", "--format", "<{{.Status.Health}}>")
 		p.types("n1", "exec h sh -c 'touch /tmp/ok; httpd -p 81'")
 		p.printsSoon("<healthy>", "inspect", "h", "--format", "<{{.Status.Health}}>")
@@ -246,7 +249,8 @@ func (p page) imageArchives() {
 	p.types("n1", "run -d --name old --entrypoint sleep "+inApp+" 1d")
 	p.fails(1, "image rm "+appImage, "is used by")
 	two := imageArchive(p.t, appImage, appOf(p.t, "two"))
-	p.hostScript(fmt.Sprintf("tar --delete index.json <%s | gzip -1 >%[1]s.gz; truncate -s 1M %[1]s", two)) // as Docker 20
+	// Without its index, the archive is like one of Docker 20.
+	p.hostScript(fmt.Sprintf("tar --delete index.json <%s | gzip -1 >%[1]s.gz; truncate -s 1M %[1]s", two))
 	p.fails(1, "image load -i "+two, "archive", "unexpected EOF")
 	p.fails(1, "image load -i /bin/busybox", "not an archive")
 	p.types("n1", "image load -i "+two+".gz")

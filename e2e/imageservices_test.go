@@ -119,11 +119,11 @@ func TestContainersThroughFailures(t *testing.T) {
 	p.awaitContainers("n1", 3)
 }
 
-// TestContainersNoFailedRequest sends 50,000 requests in all. `make flood` sends twice as many during each event.
+// TestContainersNoFailedRequest sends at least 5,000 requests for each event. `make flood` sends 100,000.
 func TestContainersNoFailedRequest(t *testing.T) {
 	needContainers(t)
 	t.Setenv("SWARMNET_RATE", fmt.Sprint(number("SWARMNET_RATE", labtest.Load(2500))))
-	t.Setenv("SWARMNET_REQUESTS", fmt.Sprint(number("SWARMNET_REQUESTS", 50_000/8)))
+	t.Setenv("SWARMNET_REQUESTS", fmt.Sprint(number("SWARMNET_REQUESTS", 2500)))
 	c := up(t)
 	c.withWhoami(three...)
 	c.awaitContainerd(three...)

@@ -73,7 +73,8 @@ func (n *nodeInit) forkDaemon(binary string, args []string) (<-chan struct{}, er
 	argv := append([]string{binary, "daemon",
 		"--data-dir", filepath.Join(nodeDir(n.Dir, n.Name), "data"), "--run-dir", runDir, "--advertise-addr", n.Addr(n.Name).String()}, args...)
 	pid, done, err := n.children.start(binary, argv, &syscall.ProcAttr{
-		Dir: "/", Env: n.daemonEnv(), Files: []uintptr{null.Fd(), log.Fd(), log.Fd()}, Sys: &syscall.SysProcAttr{Setsid: true},
+		Dir: "/", Env: n.daemonEnv(), Files: []uintptr{null.Fd(), log.Fd(), log.Fd()},
+		Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the daemon of %s: %w", n.Name, err)

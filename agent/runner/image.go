@@ -31,7 +31,8 @@ type fetch struct {
 
 // image returns the state of a task's image, and fetches it while the task waits for its start.
 func (r *runner) image(ctx context.Context, want desired.Task, w executor.Status) task.Image {
-	waits := w.Phase == executor.Absent && want.Desired < swarmnet.DesireDraining && want.Status.State < swarmnet.TaskRunning
+	waits := w.Phase == executor.Absent && want.Desired < swarmnet.DesireDraining &&
+		want.Status.State < swarmnet.TaskRunning
 	if !waits || r.fetch != nil && r.fetch.run != r.sandboxRun {
 		r.endFetch()
 	}

@@ -26,7 +26,7 @@ func (t *tour) containers(ctx context.Context) error {
 		t.say("This part is left out: " + err.Error() + ".")
 		return nil
 	}
-	t.say("containerd starts on n1 and n2. They load an image that was just made of this program, so no registry is asked.")
+	t.say("containerd starts on n1 and n2. They load an image of this program, so no registry is asked.")
 	if err := t.loadImage(ctx, archive, "n1", "n2"); err != nil {
 		return err
 	}
@@ -43,7 +43,8 @@ func (t *tour) containers(ctx context.Context) error {
 	}
 	replies, err := ask()
 	s := count(replies)
-	t.check(s.failed == 0 && len(s.tasks) == 3, "60 requests to n3, which has no containerd, reached %d containers on %s%s",
+	t.check(s.failed == 0 && len(s.tasks) == 3,
+		"60 requests to n3, which has no containerd, reached %d containers on %s%s",
 		len(s.tasks), spread(s.nodes), s.firstErr)
 	t.check(s.clients[t.lab.Addr(lab.Outside).String()] == 60, "they saw the client's own address: %s", spread(s.clients))
 	return err

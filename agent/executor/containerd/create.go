@@ -99,7 +99,8 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec) ([]*types.Mo
 	}
 	user := cmp.Or(s.Task.User, b.Config.User)
 	if user != "" || slices.ContainsFunc(s.Task.Mounts, s.Engine.lacksVolume) {
-		err = withRoot(mounts, filepath.Join(s.Dir, "root"), func(root string) error { return k.readImage(s, root, user) })
+		read := func(root string) error { return k.readImage(s, root, user) }
+		err = withRoot(mounts, filepath.Join(s.Dir, "root"), read)
 	}
 	if err == nil && (existed || user != "") {
 		record.Spec = asJSON(runtimeTypes+"Spec", spec)

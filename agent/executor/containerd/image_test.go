@@ -49,7 +49,8 @@ func TestIndexLeadsToThisNodesImage(t *testing.T) {
 func FuzzAcceptedManifestCanBeUnpacked(f *testing.F) {
 	f.Add(`{"manifests": [{"digest": "good"}]}`)
 	f.Fuzz(func(t *testing.T, root string) {
-		if im, err := walkFrom(root); err == nil && (len(im.path) < 2 || len(im.layers) != len(im.config.RootFS.DiffIDs)) {
+		im, err := walkFrom(root)
+		if err == nil && (len(im.path) < 2 || len(im.layers) != len(im.config.RootFS.DiffIDs)) {
 			t.Errorf("%+v", im)
 		}
 	})

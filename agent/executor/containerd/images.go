@@ -214,7 +214,8 @@ func (e *Engine) RemoveImage(ctx context.Context, name string, force bool) error
 			return err
 		}
 		if user != "" && !force {
-			return fmt.Errorf("image %s is used by sandbox %s: remove that first, or use --force", name, swarmnet.ShortID(user))
+			return fmt.Errorf("image %s is used by sandbox %s: remove that first, or use --force",
+				name, swarmnet.ShortID(user))
 		}
 		for _, s := range found {
 			for _, record := range s.records {

@@ -135,7 +135,7 @@ func (c *client) ociImages(ctx context.Context, file oci.Descriptor) (out []name
 	return out, err
 }
 
-// dockerImages writes a manifest for each image in Docker's older format. An archive gives the same digests on each node.
+// dockerImages writes a manifest for each image in Docker's older format. Its digest is the same on each node.
 func (c *client) dockerImages(ctx context.Context, files map[string]oci.Descriptor) (out []named, err error) {
 	list, ok := files["manifest.json"]
 	if !ok {

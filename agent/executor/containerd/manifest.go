@@ -70,7 +70,8 @@ func (t tree) check() error {
 	case !runsHere(p):
 		return fmt.Errorf("it is for %q, and this node is linux/%s", p.OS+"/"+p.Architecture, runtime.GOARCH)
 	case len(t.layers) == 0 || len(t.layers) != len(t.config.RootFS.DiffIDs):
-		return fmt.Errorf("its manifest has %d layers, and its configuration %d", len(t.layers), len(t.config.RootFS.DiffIDs))
+		return fmt.Errorf("its manifest has %d layers, and its configuration %d",
+			len(t.layers), len(t.config.RootFS.DiffIDs))
 	}
 	return nil
 }

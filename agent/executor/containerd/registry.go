@@ -98,7 +98,8 @@ func registryError(err error, host, config string) error {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("the registry has no TLS: to accept that, start the daemon with --insecure-registry %s", host)
 	case untrusted:
-		return fmt.Errorf("the registry's certificate is not trusted: put its CA into /etc/docker/certs.d/%s/ca.crt", host)
+		return fmt.Errorf("the registry's certificate is not trusted: put its CA into /etc/docker/certs.d/%s/ca.crt",
+			host)
 	case unanswered:
 		return fmt.Errorf("the registry cannot be reached: %w", request.Err)
 	}

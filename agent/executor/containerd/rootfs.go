@@ -32,7 +32,8 @@ func withRoot(mounts []*types.Mount, dir string, use func(root string) error) er
 		return err
 	}
 	defer common.Close()
-	options := strings.ReplaceAll(strings.Join(m.GetOptions(), ","), common.Name(), fmt.Sprint("/proc/self/fd/", common.Fd()))
+	options := strings.ReplaceAll(strings.Join(m.GetOptions(), ","),
+		common.Name(), fmt.Sprint("/proc/self/fd/", common.Fd()))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}

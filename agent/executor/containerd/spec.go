@@ -38,7 +38,8 @@ type Spec struct {
 // DefaultCapabilities returns the set that images expect, because Docker grants it.
 func DefaultCapabilities() uint64 {
 	return swarmnet.CapabilitySet(strings.Fields(`CAP_AUDIT_WRITE CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID
-		CAP_KILL CAP_MKNOD CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SETFCAP CAP_SETGID CAP_SETPCAP CAP_SETUID CAP_SYS_CHROOT`))
+		CAP_KILL CAP_MKNOD CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SETFCAP CAP_SETGID CAP_SETPCAP CAP_SETUID
+		CAP_SYS_CHROOT`))
 }
 
 // commandLine combines the entrypoint and arguments of a task with those of its image. Another entrypoint discards the
@@ -90,7 +91,8 @@ func (s Spec) runtime(image oci.ImageConfig) (*specs.Spec, error) {
 	linux := &specs.Linux{
 		CgroupsPath: s.cgroup(), Resources: resources(t.Limits), Sysctl: map[string]string{},
 		Namespaces: []specs.LinuxNamespace{
-			{Type: specs.PIDNamespace}, {Type: specs.IPCNamespace}, {Type: specs.UTSNamespace}, {Type: specs.MountNamespace},
+			{Type: specs.PIDNamespace}, {Type: specs.IPCNamespace},
+			{Type: specs.UTSNamespace}, {Type: specs.MountNamespace},
 			{Type: specs.NetworkNamespace, Path: fmt.Sprintf("/proc/%d/ns/net", os.Getpid())},
 		},
 		MaskedPaths: strings.Fields(`/proc/acpi /proc/asound /proc/interrupts /proc/kcore /proc/keys /proc/latency_stats

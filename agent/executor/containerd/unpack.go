@@ -73,7 +73,8 @@ func (c *client) apply(ctx context.Context, l layer) error {
 	if err != nil {
 		return err
 	}
-	done, err := diff.NewDiffClient(c.conn).Apply(ctx, &diff.ApplyRequest{Diff: toAPI(l.blob), Mounts: active.GetMounts()})
+	done, err := diff.NewDiffClient(c.conn).Apply(ctx,
+		&diff.ApplyRequest{Diff: toAPI(l.blob), Mounts: active.GetMounts()})
 	if err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (c *client) apply(ctx context.Context, l layer) error {
 	return unless(codes.AlreadyExists, err)
 }
 
-// syncFS writes the file system of dir to its disk. Otherwise a power failure could leave empty files under a final name.
+// syncFS writes the file system of dir to its disk. Otherwise a power failure could leave its files empty.
 func syncFS(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

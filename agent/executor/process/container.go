@@ -23,9 +23,10 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 	if spec.Container == nil {
 		return nil, nil
 	}
+	defaults := p.Privileges.Capabilities(^uint64(0)) & containerd.DefaultCapabilities()
 	s := &containerd.Spec{
 		Engine: p.Containers.Config, Task: spec,
-		Capabilities: spec.Privileges.Capabilities(p.Privileges.Capabilities(^uint64(0)) & containerd.DefaultCapabilities()),
+		Capabilities: spec.Privileges.Capabilities(defaults),
 	}
 	s.Task.Ulimits, s.Task.Privileges.NoNewPrivileges = nil, &c.NoNewPrivileges
 	for _, u := range c.Ulimits {

@@ -38,7 +38,8 @@ const maxAnswer = 64 << 10
 
 // probeHTTP sends a GET. It follows no redirection, because that could lead out of the sandbox.
 func probeHTTP(c net.Conn, path string) error {
-	fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: swarmnet\r\nConnection: close\r\n\r\n", path, c.RemoteAddr())
+	fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: swarmnet\r\nConnection: close\r\n\r\n",
+		path, c.RemoteAddr())
 	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(c, maxAnswer)), nil)
 	if err != nil {
 		return fmt.Errorf("GET %s: %w", path, err)
