@@ -29,6 +29,7 @@ all: build
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/swarmnet ./cmd/swarmnet
+	ln -sf swarmnet $(BIN)/swarmnet-cni
 
 demo: build
 	$(BIN)/swarmnet lab demo
@@ -69,6 +70,7 @@ e2e-long: build $(CNI)/stamp $(if $(HISTORY),$(OLD)) $(if $(shell command -v npm
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd docker-registry openssl runc
+ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build
 	.ci/install $(ENGINES)
 	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' ./e2e

@@ -35,6 +35,8 @@ type ClusterView struct {
 	FeatureLevel uint32
 	// AddressRest is that of the ClusterSpec, or 0 if the manager is too old to tell.
 	AddressRest time.Duration
+	// Attachable are all attachable networks, with only the fields that container engines need.
+	Attachable []Network
 }
 
 // PeerEndpoint is an endpoint with the data of its task that other nodes need.

@@ -65,6 +65,8 @@ type Sandbox struct {
 	Status   TaskStatus
 	Started  time.Time
 	Finished time.Time
+	// Adoption is set if another program has made the network namespace.
+	Adoption *Adoption `json:",omitempty"`
 }
 
 func (s Sandbox) String() string {

@@ -292,7 +292,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		return due // the mesh needs the ingress network in the fabric
 	}
 	a.setShadowed(ingress.Shadowed(set, want.Mesh))
-	mesh := a.mesh.Set(want.Mesh)
+	mesh := a.mesh.Set(withEnginePorts(want.Mesh, own.Stacks))
 	if a.inCluster() {
 		a.ackLater(pendingAck{r.Set.Revision, fabric, mesh})
 	}

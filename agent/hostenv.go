@@ -45,9 +45,8 @@ func HostEnv(runDir string) (local.Env, error) {
 	return env, nil
 }
 
-// PortHolder returns the holder of a host port: a service of the cluster or another program. If the port is free, it
-// returns an empty string.
-func (a *Agent) PortHolder(p swarmnet.PortSpec) string {
+// PortPublisher returns the service or task of the cluster that publishes a port of this host, or an empty string.
+func (a *Agent) PortPublisher(p swarmnet.PortSpec) string {
 	set := a.Assigned()
 	for _, s := range set.Services {
 		for _, q := range s.IngressPorts() {
@@ -62,6 +61,15 @@ func (a *Agent) PortHolder(p swarmnet.PortSpec) string {
 				return "task " + t.Name()
 			}
 		}
+	}
+	return ""
+}
+
+// PortHolder returns the holder of a host port: a service of the cluster or another program. If the port is free, it
+// returns an empty string.
+func (a *Agent) PortHolder(p swarmnet.PortSpec) string {
+	if who := a.PortPublisher(p); who != "" {
+		return who
 	}
 	// The node releases its own port a moment after its sandbox has ended. A port without a visible holder may just
 	// have been released, too.

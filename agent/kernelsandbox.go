@@ -23,11 +23,12 @@ type kernelSandboxes struct {
 }
 
 func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error) {
-	spec := sandbox.Spec{Name: d.Name}
+	spec := sandbox.Spec{Name: d.Name, Adopted: d.Adopted}
 	for _, i := range d.Interfaces {
 		spec.Interfaces = append(spec.Interfaces, sandbox.Interface{
 			Name: i.Name, MAC: i.MAC, Addrs: i.Addrs, MTU: i.MTU, VNI: i.VNI, Via: i.Via, DefaultVia: i.DefaultVia,
 			Isolated: i.Isolated, Macvlan: sandbox.Macvlan{Parent: i.Parent, Mode: i.Mode}, Foreign: i.Wish != nil,
+			Moving: i.Moving,
 		})
 	}
 	// Remove old interfaces first, because a new one may have the same name.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/internal/changes"
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/redirect"
 )
 
 // dnsResolver implements resolver with package dns.
@@ -59,9 +61,17 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	sb.Networks, sb.Internal = t.Lookup, t.Internal()
 	sb.Search = dns.SearchDomains(dns.ResolvConf(dnsOf(t), r.hostFile()))
 	path := r.path(t.Sandbox.Name)
+	var dialer net.Dialer
+	var engine string
+	if a := t.Stack.Adoption; a != nil && a.Resolver {
+		// The server never asks its own address, so another one stands for it. The engine's answers have long TTLs,
+		// although its containers change their addresses.
+		dialer.Control, engine = redirect.Bypass, swarmnet.ResolverAddr
+		sb.Upstreams, sb.Uncached, sb.Search = atPort53([]netip.Addr{netip.IPv4Unspecified()}), true, nil
+	}
 	sb.Dial = func(ctx context.Context, network, addr string) (c net.Conn, err error) {
 		err = netns.Do(path, func() (err error) {
-			c, err = new(net.Dialer).DialContext(ctx, network, addr)
+			c, err = dialer.DialContext(ctx, network, cmp.Or(engine, addr))
 			return err
 		})
 		return c, err

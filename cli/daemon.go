@@ -83,6 +83,8 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.IntVar(&f.c.GossipPort, "gossip-port", 7946, "TCP and UDP port for gossip")
 	fl.StringVar(&f.c.Balancer, "balancer", "auto", "load balancer: auto, ipvs or nft")
 	fl.StringVar(&f.c.IPVSScheduler, "ipvs-scheduler", "", "scheduler of IPVS: rr, wrr, lc, sh or mh (default rr)")
+	fl.StringVar(&f.c.DockerSocket, "docker-socket", "auto",
+		"socket of the Docker engine that gets the attachable networks, or off; auto: /run/docker.sock, or off with another --run-dir")
 	fl.StringVar(&f.c.HostFirewall, "host-firewall", "auto", "auto: if iptables or firewalld would drop traffic of sandboxes or published ports, keep a rule there that accepts it; off: never change them")
 	fl.StringArrayVar(&f.dns, "dns", nil, "name server for names outside the cluster (default: the host's); repeatable")
 	fl.StringVar(&f.c.Hostname, "hostname", "", "name of this node (default: the host's)")

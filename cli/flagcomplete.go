@@ -13,6 +13,7 @@ import (
 var flagValues = map[string][]string{
 	"availability":      {"active", "pause", "drain"},
 	"balancer":          {"auto", "ipvs", "nft"},
+	"docker-socket":     {"auto", "off"},
 	"host-firewall":     {"auto", "off"},
 	"endpoint-mode":     {"vip", "dnsrr"},
 	"ipvs-scheduler":    {"rr", "wrr", "lc", "sh", "mh"},

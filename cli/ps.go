@@ -164,8 +164,7 @@ func troubleOf(s sandboxInfo, byID map[swarmnet.TaskID]sandboxInfo) string {
 
 func (l listed) row(now time.Time, noTrunc bool) psRow {
 	return psRow{
-		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name,
-		Command:   truncate(strconv.Quote(commandText(l.Spec.Task)), 20, noTrunc),
+		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name, Command: truncate(l.command(), 20, noTrunc),
 		CreatedAt: l.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 -0700 MST"), RunningFor: ago(l.Meta.CreatedAt, now),
 		Status: l.status(now), State: l.State.String(), Ports: strings.Join(publishedText(l.Sandbox), ", "),
 		Networks: strings.Join(l.networks, ","), Labels: labelText(l.Spec.Task.Labels), Service: l.Service,
@@ -199,4 +198,12 @@ func (l listed) status(now time.Time) string {
 
 func newestFirst(s []sandboxInfo) {
 	slices.SortStableFunc(s, func(a, b sandboxInfo) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
+}
+
+// command returns the quoted command or, for an adopted sandbox, its engine.
+func (l listed) command() string {
+	if a := l.Adoption; a != nil && len(a.Claims) > 0 {
+		return "of " + strconv.Quote(a.Claims[0].Owner)
+	}
+	return strconv.Quote(commandText(l.Spec.Task))
 }

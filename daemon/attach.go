@@ -24,6 +24,9 @@ func (s *localServer) Attach(stream execServer) error {
 	if err != nil {
 		return err
 	}
+	if err := s.notAdopted(start.GetRef()); err != nil {
+		return err
+	}
 	sb, err := s.find(a, start.GetRef())
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
 
@@ -41,6 +42,9 @@ type Config struct {
 	// HostFirewall is auto (the default) or off. With auto, the daemon adds an accept rule if the host's firewall would
 	// drop forwarded packets.
 	HostFirewall string
+	// DockerSocket is the path of the API of the Docker engine to serve, or off, or auto (the default). auto is the
+	// usual socket for the host's main daemon, which has the default RunDir, and otherwise off.
+	DockerSocket string
 	// DNS are the servers for the sandboxes' queries for external names; default: those of ResolvConf.
 	DNS        []netip.Addr
 	ResolvConf string // default /etc/resolv.conf
@@ -61,6 +65,9 @@ type Config struct {
 
 // FirewallOff is the value of Config.HostFirewall with which the host's firewall is not changed.
 const FirewallOff = "off"
+
+// dockerOff is the value of Config.DockerSocket with which no engine is served.
+const dockerOff = "off"
 
 const (
 	defaultListenAddr = ":4747"
@@ -88,6 +95,15 @@ func (c Config) withDefaults() (Config, error) {
 	set(&c.HostFirewall, "auto")
 	if c.HostFirewall != "auto" && c.HostFirewall != FirewallOff {
 		return c, fmt.Errorf("--host-firewall %q: auto or off is wanted", c.HostFirewall)
+	}
+	set(&c.DockerSocket, "auto")
+	switch {
+	case c.DockerSocket == "auto" && c.RunDir == "/run/swarmnet":
+		c.DockerSocket = docker.Socket
+	case c.DockerSocket == "auto":
+		c.DockerSocket = dockerOff
+	case c.DockerSocket != dockerOff && !filepath.IsAbs(c.DockerSocket):
+		return c, fmt.Errorf("--docker-socket %q: auto, off or an absolute path is wanted", c.DockerSocket)
 	}
 	if c.MaxFeatureLevel < 0 || c.MaxFeatureLevel > version.FeatureLevel {
 		return c, fmt.Errorf("--max-feature-level %d: this version knows the levels 1 to %d", c.MaxFeatureLevel, version.FeatureLevel)

@@ -63,6 +63,7 @@ func Run(ctx context.Context, cfg Config) error {
 	d := &daemon{cfg: cfg, contacts: contacts, balancing: balancing, features: kernelFeatures(cfg.Logger), log: cfg.Logger, started: time.Now(), changed: make(chan struct{}, 1), agentSet: make(chan struct{})}
 	d.containers, _ = cfg.openContainerd(ctx) // the agent notices if it starts later
 	defer d.containers.Close()
+	d.assigned = make(chan struct{}, 1)
 	if err := d.openLocal(); err != nil {
 		l.Close()
 		return err
@@ -94,6 +95,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	g.Go(func() error { return d.runMembers(ctx) })
+	g.Go(func() error { return d.runDocker(ctx) })
 	g.Go(func() error { return serve(ctx, d.localServer(), l) })
 	d.notifyReady(ctx)
 	return g.Wait()
@@ -123,6 +125,9 @@ type daemon struct {
 	local    *store.Store  // the node's own networks and sandboxes
 	agent    *agent.Agent  // the running agent, of the member or of the node alone; nil between two agents
 	agentSet chan struct{} // closed when agent is set
+
+	adopting namespaceLocks
+	assigned chan struct{} // the agent or its assignments have changed
 }
 
 // readdress updates the addresses in a member's record for this start, and saves the record.

@@ -34,6 +34,9 @@ func (s *localServer) Exec(stream execServer) error {
 	if err != nil {
 		return err
 	}
+	if err := s.notAdopted(start.GetRef()); err != nil {
+		return err
+	}
 	sb, err := s.find(a, start.GetRef())
 	if err != nil {
 		return err

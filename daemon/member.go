@@ -162,6 +162,7 @@ func (m *member) observe(set swarmnet.AssignmentSet) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.set = set
+	m.d.noteAssigned()
 	if !m.hasSet {
 		m.hasSet = true
 		close(m.firstSet)

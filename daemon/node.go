@@ -33,6 +33,9 @@ func (d *daemon) openLocal() error {
 	if err != nil {
 		return err
 	}
+	if err := d.resumeAdopted(); err != nil {
+		return err
+	}
 	_, err = d.local.Step(func(st local.State) (local.State, error) {
 		next, errs := st.StartWithDaemon(env)
 		for _, err := range errs {
@@ -79,6 +82,7 @@ func (d *daemon) setAgent(a *agent.Agent) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.agent = a
+	d.noteAssigned()
 	close(d.agentSet)
 	d.agentSet = make(chan struct{})
 }

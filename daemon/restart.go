@@ -21,6 +21,9 @@ import (
 )
 
 func (s *localServer) RestartSandbox(ctx context.Context, req *pb.StopSandboxRequest) (*pb.Sandbox, error) {
+	if err := s.notAdopted(req.GetRef()); err != nil {
+		return nil, err
+	}
 	if err := s.ownOnly(ctx, req.GetRef()); err != nil {
 		return nil, err
 	}
@@ -79,6 +82,9 @@ func stopGrace(req *pb.StopSandboxRequest) (time.Duration, error) {
 }
 
 func (s *localServer) SignalSandbox(ctx context.Context, req *pb.SignalSandboxRequest) (*pb.Sandbox, error) {
+	if err := s.notAdopted(req.GetRef()); err != nil {
+		return nil, err
+	}
 	if err := process.CheckSignal(req.GetSignal()); err != nil || req.GetSignal() == "" {
 		return nil, badRequest(errors.Join(err, errors.New("a signal is wanted")))
 	}
@@ -113,6 +119,9 @@ func (s *localServer) noteSignal(sb swarmnet.Sandbox, name string) error {
 }
 
 func (s *localServer) RenameSandbox(ctx context.Context, req *pb.RenameSandboxRequest) (*pb.Sandbox, error) {
+	if err := s.notAdopted(req.GetRef()); err != nil {
+		return nil, err
+	}
 	if err := s.ownOnly(ctx, req.GetRef()); err != nil {
 		return nil, err
 	}
@@ -132,6 +141,9 @@ func (s *localServer) RenameSandbox(ctx context.Context, req *pb.RenameSandboxRe
 }
 
 func (s *localServer) Top(ctx context.Context, req *pb.ObjectRef) (*pb.TopResponse, error) {
+	if err := s.notAdopted(req.GetRef()); err != nil {
+		return nil, err
+	}
 	a, err := s.d.awaitAgent(ctx)
 	if err != nil {
 		return nil, err

@@ -178,6 +178,9 @@ func (s *localServer) StartSandbox(ctx context.Context, req *pb.ObjectRef) (*pb.
 }
 
 func (s *localServer) StopSandbox(ctx context.Context, req *pb.StopSandboxRequest) (*pb.Sandbox, error) {
+	if err := s.notAdopted(req.GetRef()); err != nil {
+		return nil, err
+	}
 	if err := s.ownOnly(ctx, req.GetRef()); err != nil {
 		return nil, err
 	}
@@ -252,6 +255,9 @@ func (s *localServer) RemoveSandbox(ctx context.Context, req *pb.RemoveSandboxRe
 		return nil, err
 	}
 	if !req.GetForce() {
+		if err := s.notAdopted(req.GetRef()); err != nil {
+			return nil, err
+		}
 		if _, _, err := s.d.local.Read().RemoveSandbox(req.GetRef(), false); err != nil {
 			return nil, refusal(err)
 		}
@@ -284,6 +290,9 @@ func (s *localServer) removeNow(ctx context.Context, a *agent.Agent, ref string)
 }
 
 func (s *localServer) ConnectNetwork(ctx context.Context, req *pb.ConnectNetworkRequest) (*pb.Sandbox, error) {
+	if err := s.notAdopted(req.GetSandbox()); err != nil {
+		return nil, err
+	}
 	att, err := wire.NetworkAttachmentFromProto(req.GetAttachment())
 	if err != nil {
 		return nil, badRequest(err)
@@ -364,6 +373,9 @@ func awaitApplied(ctx context.Context, a *agent.Agent, id swarmnet.TaskID, since
 }
 
 func (s *localServer) DisconnectNetwork(ctx context.Context, req *pb.DisconnectNetworkRequest) (*pb.Sandbox, error) {
+	if err := s.notAdopted(req.GetSandbox()); err != nil {
+		return nil, err
+	}
 	if task, a, err := s.task(ctx, req.GetSandbox()); err != nil || a != nil {
 		return s.disconnectTask(ctx, a, task, req.GetNetwork(), err)
 	}

@@ -69,7 +69,7 @@ func (c *cache) get(q *mdns.Msg, now time.Time) *mdns.Msg {
 
 func (c *cache) put(q, reply *mdns.Msg, now time.Time) {
 	life := lifetime(reply)
-	if life <= 0 || reply.Truncated {
+	if life <= 0 || reply.Truncated || c.limit == 0 {
 		return
 	}
 	c.mu.Lock()

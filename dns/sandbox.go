@@ -54,7 +54,11 @@ func newSandbox(s *Server, sb Client) *sandbox {
 		if dial == nil {
 			dial = s.cfg.Dial
 		}
-		c.own = newForwarder(dial, s.cfg.Clock, 256)
+		cached := 256
+		if sb.Uncached {
+			cached = 0
+		}
+		c.own = newForwarder(dial, s.cfg.Clock, cached)
 	}
 	return c
 }

@@ -40,6 +40,8 @@ type Client struct {
 	// Internal means that no network of the sandbox has a gateway. Its queries are not forwarded to the host's name
 	// servers.
 	Internal bool
+	// Uncached means that the responses of Upstreams are not cached.
+	Uncached bool
 }
 
 // Stats counts queries since the server's start.

@@ -79,6 +79,8 @@ type Port struct {
 	// Draining are the backends that accept no new connections but may still have old ones. Lost are those among them
 	// with Task.Lost. Both are ordered.
 	Draining, Lost []Backend
+	// BoundElsewhere means that a container engine binds the port, and this node only forwards it.
+	BoundElsewhere bool
 }
 
 // Key returns the port's key.

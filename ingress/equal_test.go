@@ -27,6 +27,8 @@ func eachField[T any](t *testing.T, equal func(a, b T) bool) {
 			f.SetString("other")
 		case reflect.Uint8, reflect.Uint16:
 			f.SetUint(3)
+		case reflect.Bool:
+			f.SetBool(true)
 		case reflect.Slice:
 			f.Set(reflect.MakeSlice(f.Type(), 1, 1))
 		case reflect.Struct:

@@ -64,6 +64,7 @@ func (t Task) Hostname() string { return cmp.Or(t.Spec.Hostname, swarmnet.ShortI
 type Sandbox struct {
 	Name       string
 	Interfaces []Interface // eth0, eth1, …
+	Adopted    bool        // another program has made it
 }
 
 // Interface is an interface of a sandbox on one network.
@@ -85,6 +86,8 @@ type Interface struct {
 	// DefaultVia are the gateways of the sandbox's default routes, at most one of each family. Only one interface has
 	// them.
 	DefaultVia []netip.Addr
+	// Moving is that of the swarmnet.Claim.
+	Moving bool
 }
 
 // Compute returns the desired state of the node set.Self.
@@ -188,7 +191,7 @@ func interfaceName(t swarmnet.Task, n swarmnet.Network, i int) string {
 // sandboxOf returns the sandbox of a task. It returns false if anything is missing, because a sandbox is only created
 // completely. Interfaces without a name in stack are eth0, eth1, …
 func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerEndpoint, fabric overlay.Desired, stack Stack) (Sandbox, bool) {
-	sb := Sandbox{Name: string(t.ID)}
+	sb := Sandbox{Name: string(t.ID), Adopted: stack.Adoption != nil}
 	for _, n := range t.Networks {
 		if !slices.ContainsFunc(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.Network == n.Network }) {
 			return sb, false
@@ -197,7 +200,9 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 	for i, ep := range eps {
 		n := set.Networks[ep.Network]
 		ifc := Interface{Name: stack.Interfaces[n.ID], MAC: ep.MAC, Addrs: ep.Addrs, VNI: n.VNI}
-		if ifc.Name == "" {
+		if sb.Adopted {
+			ifc.Moving = stack.Adoption.On(n.ID).Moving
+		} else if ifc.Name == "" {
 			ifc.Name = interfaceName(t, n, i)
 		}
 		wish, theirs := stack.Wishes[n.ID]

@@ -20,6 +20,9 @@ type Stack struct {
 	Awaits bool
 	// Lent means that the task has ended but other sandboxes still use its stack, which therefore stays.
 	Lent bool
+	// Adoption is set if another program makes the namespace. While Unmounted is set, it cannot be used yet.
+	Adoption  *swarmnet.Adoption
+	Unmounted bool
 }
 
 // Own reports whether the task has a separate network namespace.

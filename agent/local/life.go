@@ -126,7 +126,7 @@ func (s State) Kill(ref string, final bool) (State, Sandbox, error) {
 func (s State) StartWithDaemon(env Env) (State, []error) {
 	var errs []error
 	for _, sb := range s.SortedSandboxes() {
-		if sb.Draining && sb.Wanted {
+		if sb.Draining && sb.Wanted && sb.Adoption == nil {
 			sb.Wanted, sb.StopSignal, sb.StopGrace, sb.Again = false, "", -1, false
 			s = s.withSandbox(sb)
 			continue
@@ -221,6 +221,8 @@ func restarts(sb Sandbox, st swarmnet.TaskStatus) bool {
 	switch {
 	case !sb.Wanted, sb.Last, sb.Started.IsZero():
 		return false
+	case sb.Adoption != nil: // only the holder of the resolver's sockets has ended, and the container needs another
+		return true
 	case p.Condition == swarmnet.RestartNone, p.Condition == swarmnet.RestartOnFailure && st.State == swarmnet.TaskComplete:
 		return false
 	}

@@ -23,6 +23,9 @@ const (
 // notListening reports whether a new workload does not listen yet on the ports that its service publishes. It would
 // refuse connections, so others get them. This is checked without a connection.
 func (r *runner) notListening(want desired.Task, w executor.Status) bool {
+	if want.Stack.Adoption != nil {
+		return r.containerStarts(want, w)
+	}
 	if want.Spec.Health != nil || len(want.Expected) == 0 || w.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
 		return false
 	}
@@ -35,6 +38,22 @@ func (r *runner) notListening(want desired.Task, w executor.Status) bool {
 		return false
 	}
 	time.AfterFunc(max(listenInterval, age/50), r.poke)
+	return true
+}
+
+// containerStarts is notListening for an adopted sandbox. While the engine moves the interface, it has not told yet
+// whether the container joins a service.
+func (r *runner) containerStarts(want desired.Task, w executor.Status) bool {
+	if w.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
+		return false
+	}
+	ready := !want.Stack.Adoption.Moving() && (want.Member == "" || listensOnAll(w.PID, want.Expected))
+	if ready || time.Since(w.StartedAt) >= containerTimeout {
+		return false
+	}
+	if !r.polls.Swap(true) {
+		time.AfterFunc(5*listenInterval, func() { r.polls.Store(false); r.poke() })
+	}
 	return true
 }
 

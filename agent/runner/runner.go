@@ -28,6 +28,8 @@ type runner struct {
 	wake chan struct{}
 	// stale is set if the fabric has changed in a way that affects the sandbox.
 	stale atomic.Bool
+	// polls is set while a timer of containerStarts is pending.
+	polls atomic.Bool
 	// appliedAt is the start of the last pass over the sandbox if it changed nothing, and otherwise its end, in
 	// nanoseconds.
 	appliedAt atomic.Int64

@@ -53,7 +53,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	if err := r.report(want, out.Status); err != nil {
 		return false, err
 	}
-	if (out.Sandbox || want.Stack.Lent) && want.Stack.Own() {
+	if (out.Sandbox || want.Stack.Lent) && want.Stack.Own() && !want.Stack.Unmounted {
 		if want.Ready && fabric {
 			r.keepNetwork(ctx, want, change)
 		}
@@ -112,6 +112,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string) err
 	if want.Standalone() {
 		spec.Run = want.SpecVersion
 	}
+	spec.Hold = want.Stack.Adoption != nil
 	like := want
 	if want.Stack.Mode == swarmnet.ModeShared {
 		like = r.all.Wanted(want.Stack.Owner)

@@ -11,6 +11,9 @@ import (
 // ensureInterface creates or repairs an interface and returns its index. have is the existing interface with its
 // name.
 func (w *wiring) ensureInterface(sandbox string, i Interface, have nl.Link) (int, error) {
+	if w.adopted && have.Name != "" && !isOurs(have) && !belongs(have, sandbox, i) {
+		return 0, errTaken(i.Name)
+	}
 	if i.Macvlan.Parent != "" {
 		return w.ensureMacvlan(sandbox, i, have)
 	}
@@ -27,7 +30,7 @@ func (w *wiring) ensureInterface(sandbox string, i Interface, have nl.Link) (int
 	}
 	// The alias of the port has the sandbox and the interface, and the name of the port depends on the network. If
 	// both ends match, they belong together.
-	if have.Name == "" || !ok || port.Alias != mark(sandbox, i) || have.Alias != aliasIn(sandbox, i) {
+	if have.Name == "" || !ok || port.Alias != w.mark(sandbox, i) || have.Alias != aliasIn(sandbox, i) {
 		if have, port, err = w.connect(sandbox, i, have, port); err != nil || w.plan.IsDry() {
 			return 0, err
 		}
@@ -82,7 +85,7 @@ func (w *wiring) connect(sandbox string, i Interface, have, port nl.Link) (nl.Li
 	if err := w.in.SetAlias(have.Index, aliasIn(sandbox, i)); err != nil {
 		return have, port, err
 	}
-	return have, port, w.fabric.SetAlias(port.Index, mark(sandbox, i))
+	return have, port, w.fabric.SetAlias(port.Index, w.mark(sandbox, i))
 }
 
 func must(c *nl.Conn, name string) (nl.Link, error) {
@@ -150,7 +153,7 @@ func (w *wiring) ensureInside(i Interface, l nl.Link) (toAnnounce []nl.Neigh, er
 			return nil, err
 		}
 	}
-	if err := w.in.Sysctls([][2]string{{"net/ipv6/conf/" + i.Name + "/disable_ipv6", disableIPv6(i)}}); err != nil {
+	if err := w.in.Sysctls(w.interfaceSysctls(i)); err != nil {
 		return nil, err
 	}
 	have, err := w.in.Addrs(l.Index)

@@ -13,6 +13,14 @@ const markPrefix = "swarmnet "
 
 func mark(sandbox string, i Interface) string { return markPrefix + sandbox + " " + i.Name }
 
+// mark returns the ifalias of the fabric's end. An engine chooses the name of the interface after it was made.
+func (w *wiring) mark(sandbox string, i Interface) string {
+	if w.adopted {
+		i.Name = "adopted"
+	}
+	return mark(sandbox, i)
+}
+
 func isOurs(l nl.Link) bool { return strings.HasPrefix(l.Alias, markPrefix) }
 
 // OwnerOfPort returns the name of the sandbox in the ifalias of one of our interfaces, or an empty string for any other

@@ -16,10 +16,16 @@ const (
 )
 
 // wantRoutes returns the routes of a sandbox and the rules for its tables. With one gateway, the main table suffices,
-// and no lookup needs to pass a rule.
-func wantRoutes(ifs []connected) (routes []nl.Route, rules []nl.Rule) {
+// and no lookup needs to pass a rule. An adopted namespace may have gateways of others.
+func wantRoutes(ifs []connected, adopted bool) (routes []nl.Route, rules []nl.Rule) {
 	for _, i := range ifs {
-		routes = append(append(routes, i.onLink(0)...), i.defaults(i.DefaultVia, 0)...)
+		routes = append(routes, i.onLink(0)...)
+		for _, r := range i.defaults(i.DefaultVia, 0) {
+			if adopted {
+				r.Metric = adoptedMetric
+			}
+			routes = append(routes, r)
+		}
 	}
 	gateways := 0
 	for _, i := range ifs {
@@ -27,7 +33,7 @@ func wantRoutes(ifs []connected) (routes []nl.Route, rules []nl.Rule) {
 			gateways++
 		}
 	}
-	if gateways < 2 {
+	if gateways < 2 && !adopted {
 		return routes, nil
 	}
 	for _, i := range ifs {
@@ -112,7 +118,7 @@ func source(p netip.Prefix) netip.Addr {
 // routes of ours are removed. The tables and rules of the addresses are updated before the main table, so that
 // established connections always have a route.
 func (w *wiring) ensureRoutes(ifs []connected, all bool) error {
-	routes, rules := wantRoutes(ifs)
+	routes, rules := wantRoutes(ifs, w.adopted)
 	slices.SortStableFunc(routes, func(a, b nl.Route) int { return b.Table - a.Table }) // the main table (0) last
 	have, err := w.in.RoutesOfAllTables()
 	if err != nil {

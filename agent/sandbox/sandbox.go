@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/swarmnet/swarmnet"
@@ -22,6 +23,8 @@ type Spec struct {
 	// Name is unique on the node and is part of the namespace's name. For a task it is the task's id.
 	Name       string
 	Interfaces []Interface
+	// Adopted means that another program has made the namespace. Its interfaces, routes and settings are left alone.
+	Adopted bool
 }
 
 // Interface is the interface of an endpoint in a sandbox.
@@ -45,6 +48,8 @@ type Interface struct {
 	Foreign bool
 	// DefaultVia are the gateways of the default routes, at most one of each family. Only one interface has them.
 	DefaultVia []netip.Addr
+	// Moving means that a container engine is moving the interface. It is neither changed nor removed.
+	Moving bool
 }
 
 // Macvlan has the parent device and the mode of a macvlan interface.
@@ -66,14 +71,17 @@ type Config struct {
 
 // Sandboxes creates and deletes sandboxes. Several goroutines may use it, but only one at a time for the same
 // sandbox.
-type Sandboxes struct{ cfg Config }
+type Sandboxes struct {
+	cfg     Config
+	adopted sync.Map // names of the sandboxes with Spec.Adopted
+}
 
 // New returns a Sandboxes. It changes nothing yet.
 func New(cfg Config) *Sandboxes {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Sandboxes{cfg}
+	return &Sandboxes{cfg: cfg}
 }
 
 // prefix distinguishes sandboxes from the fabric and other files in the directory.
@@ -90,7 +98,11 @@ func (s *Sandboxes) There(name string) (there, intact bool) {
 		return false, false
 	}
 	defer h.Close()
-	ok, err := nl.SysctlsAre(h, silent)
+	settings := silent
+	if _, adopted := s.adopted.Load(name); adopted {
+		settings = conntrack
+	}
+	ok, err := nl.SysctlsAre(h, settings)
 	return true, ok && err == nil
 }
 
@@ -129,10 +141,12 @@ func (s *Sandboxes) Ensure(ctx context.Context, spec Spec) error {
 	if err := checkName(spec.Name); err != nil {
 		return err
 	}
-	if there, err := s.ensureNamespace(ctx, spec.Name); err != nil || !there {
+	if spec.Adopted { // a new namespace could not replace a lost one
+		s.adopted.Store(spec.Name, true)
+	} else if there, err := s.ensureNamespace(ctx, spec.Name); err != nil || !there {
 		return err
 	}
-	w, err := s.open(ctx, spec.Name)
+	w, err := s.openAt(ctx, s.Path(spec.Name))
 	if err != nil {
 		return fmt.Errorf("sandbox %s: %w", spec.Name, err)
 	}
@@ -166,7 +180,7 @@ func (s *Sandboxes) Delete(_ context.Context, name string) error {
 		return err
 	}
 	there, err := s.deleteInterfaces(name)
-	if err == nil && !there {
+	if _, adopted := s.adopted.LoadAndDelete(name); err == nil && (!there || adopted) { // an engine moves interfaces out
 		err = s.deletePorts(name)
 	}
 	if err != nil {
@@ -197,7 +211,7 @@ func (s *Sandboxes) deleteInterfaces(name string) (there bool, err error) {
 			}
 		}
 	}
-	return true, nil
+	return true, deleteRules(in)
 }
 
 // deletePorts searches the fabric for the ports of a sandbox that has lost its name but is kept alive by a process.

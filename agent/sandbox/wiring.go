@@ -19,14 +19,15 @@ type wiring struct {
 	plan       *plan.Plan
 	fabric, in *nl.Conn                 // fabric is nil if it does not exist yet
 	bridges    map[swarmnet.VNI]nl.Link // cache
+	adopted    bool                     // see Spec
 }
 
-func (s *Sandboxes) open(ctx context.Context, name string) (*wiring, error) {
+func (s *Sandboxes) openAt(ctx context.Context, path string) (*wiring, error) {
 	fabric, err := nl.OpenIn(ctx, s.cfg.FabricNS)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	in, err := nl.OpenIn(ctx, s.Path(name))
+	in, err := nl.OpenIn(ctx, path)
 	if err != nil {
 		if fabric != nil {
 			fabric.Close()
@@ -48,6 +49,9 @@ func (w *wiring) ensure(spec Spec) error {
 	if err != nil {
 		return err
 	}
+	if w.adopted = spec.Adopted; w.adopted {
+		spec.Interfaces = withActualNames(spec, links)
+	}
 	byName := map[string]nl.Link{}
 	for _, l := range links {
 		byName[l.Name] = l
@@ -68,6 +72,9 @@ func (w *wiring) ensure(spec Spec) error {
 	var ours []connected
 	var failed error
 	for _, i := range spec.Interfaces {
+		if i.Moving {
+			continue
+		}
 		if i.Foreign {
 			if l, there := byName[i.Name]; there && !isOurs(l) {
 				theirs, err := w.foreignRoutes(l.Index)
@@ -100,6 +107,9 @@ type connected struct {
 	theirs []nl.Route
 }
 
+// conntrack are the only settings for a whole adopted namespace. Virtual addresses need them.
+var conntrack = [][2]string{nl.KeepIdleTCP, nl.ForgetResetTCP, nl.LiberalTCP}
+
 // silent are the settings of a sandbox for which the kernel sends no events.
 var silent = [][2]string{
 	nl.KeepIdleTCP,
@@ -114,13 +124,17 @@ var silent = [][2]string{
 // (rp_filter). Our IPv6 addresses are unique by allocation (accept_dad), and routers are not asked for others
 // (accept_ra). IPv6 is enabled even if the host has disabled it (disable_ipv6).
 func (w *wiring) prepare(lo nl.Link) error {
-	err := w.in.Sysctls(slices.Concat(silent, [][2]string{
+	settings := slices.Concat(silent, [][2]string{
 		nl.LiberalTCP,
 		{"net/ipv4/conf/all/rp_filter", "0"},
 		{"net/ipv4/conf/default/rp_filter", "0"},
 		{"net/ipv6/conf/all/disable_ipv6", "0"},
 		{"net/ipv6/conf/default/disable_ipv6", "0"},
-	}))
+	})
+	if w.adopted {
+		settings = conntrack
+	}
+	err := w.in.Sysctls(settings)
 	if err == nil && w.fabric != nil {
 		err = w.fabric.EnsureNSID(w.in.NS()) // a sandbox without a port in the fabric has none
 	}

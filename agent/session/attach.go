@@ -36,11 +36,21 @@ type Attachment struct {
 // arrivalTimeout. A repeated call returns the same endpoint. Errors come from the managers, with their gRPC codes.
 // UNAVAILABLE means that no manager answered, so the endpoint may or may not exist.
 func (s *Session) Attach(ctx context.Context, sandbox swarmnet.TaskID, name, hostname string, a swarmnet.NetworkAttachment, service string) (Attachment, error) {
+	return s.attach(ctx, a, &pb.AttachRequest{Sandbox: string(sandbox), Name: name, Hostname: hostname, Service: service})
+}
+
+// Rename is like Attach, but it replaces the names of an existing endpoint and of its sandbox.
+func (s *Session) Rename(ctx context.Context, sandbox swarmnet.TaskID, name, hostname string,
+	a swarmnet.NetworkAttachment, service string) (Attachment, error) {
+	return s.attach(ctx, a,
+		&pb.AttachRequest{Sandbox: string(sandbox), Name: name, Hostname: hostname, Service: service, Rename: true})
+}
+
+func (s *Session) attach(ctx context.Context, a swarmnet.NetworkAttachment, req *pb.AttachRequest) (Attachment, error) {
+	req.Attachment = wire.NetworkAttachmentToProto(a)
 	var resp *pb.AttachResponse
 	err := s.ask(ctx, callTimeout, func(ctx context.Context, c pb.DispatcherClient) (err error) {
-		resp, err = c.Attach(ctx, &pb.AttachRequest{
-			Sandbox: string(sandbox), Name: name, Hostname: hostname, Attachment: wire.NetworkAttachmentToProto(a), Service: service,
-		})
+		resp, err = c.Attach(ctx, req)
 		return err
 	})
 	if err != nil {
@@ -54,7 +64,10 @@ func (s *Session) Attach(ctx context.Context, sandbox swarmnet.TaskID, name, hos
 	if err != nil {
 		return Attachment{}, status.Errorf(codes.Internal, "the managers' answer: %v", err)
 	}
-	s.await(ctx, resp.GetRevision(), func(set swarmnet.AssignmentSet) bool { _, ok := set.Endpoints[e.ID]; return ok })
+	s.await(ctx, resp.GetRevision(), func(set swarmnet.AssignmentSet) bool {
+		have, ok := set.Endpoints[e.ID]
+		return ok && have.Service == e.Service
+	})
 	return Attachment{Network: n, Endpoint: e}, nil
 }
 

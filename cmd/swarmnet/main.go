@@ -5,13 +5,18 @@ import (
 	"context"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/cli"
+	"github.com/swarmnet/swarmnet/engine/cniplugin"
 	"github.com/swarmnet/swarmnet/lab"
 )
 
 func main() {
+	if filepath.Base(os.Args[0]) == cniplugin.Name {
+		os.Exit(cniplugin.Main())
+	}
 	os.Exit(run(context.Background(), os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 

@@ -15,6 +15,8 @@ suggests: [containerd]
 rpm: {buildhost: swarmnet} # the builder's name would make builds differ
 contents:
   - {src: swarmnet, dst: /usr/bin/swarmnet}
+  - {dst: /usr/lib/cni, type: dir}
+  - {src: /usr/bin/swarmnet, dst: /usr/lib/cni/swarmnet-cni, type: symlink}
   - {src: swarmnet.service, dst: /usr/lib/systemd/system/swarmnet.service}
   - {dst: /etc/swarmnet, type: dir}
   - {src: daemon.yaml, dst: /etc/swarmnet/daemon.yaml, type: "config|noreplace"}

@@ -50,6 +50,9 @@ func (h *Holder) Hold(ports []ingress.Port) ([]ingress.Port, error) {
 	err := netns.Do(h.ns, func() error {
 		for _, p := range ports {
 			k := p.Key()
+			if h.held[k] == nil && p.BoundElsewhere {
+				h.held[k] = nothing{}
+			}
 			if h.held[k] == nil {
 				sock, err := bind(k)
 				if errors.Is(err, syscall.EADDRINUSE) {

@@ -72,12 +72,13 @@ func create(chain nft.Chain) (*os.File, error) {
 // rewriting changes the port in each packet. It needs no conntrack, which would slow down all packets of the sandbox:
 //
 //	oif != lo accept
+//	meta mark 0x77 accept
 //	ip daddr 127.0.0.11 udp dport 53 udp dport set 60 notrack
 //	ip saddr 127.0.0.11 udp sport 60 udp sport set 53 notrack
 func rewriting(asked, to netip.AddrPort) nft.Chain {
 	const loopbackIndex, priorityRaw = 1, -300
 	c := nft.Chain{Name: "output", Base: &nft.Base{Type: "filter", Hook: unix.NF_INET_LOCAL_OUT, Priority: priorityRaw}}
-	c.Rules = []nft.Rule{nft.R(nft.INet, nft.OIFIsNot(loopbackIndex), nft.Accept())}
+	c.Rules = []nft.Rule{nft.R(nft.INet, nft.OIFIsNot(loopbackIndex), nft.Accept()), bypassRule()}
 	for _, proto := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {
 		c.Rules = append(c.Rules,
 			nft.R(nft.INet, nft.DaddrIn(single(asked)), nft.L4Proto(proto), nft.Dport.Is(asked.Port()),
@@ -90,8 +91,9 @@ func rewriting(asked, to netip.AddrPort) nft.Chain {
 
 // translating uses NAT, because some kernels let no user namespace write into packets.
 func translating(asked, to netip.AddrPort) nft.Chain {
-	const priorityDstNAT = -100
-	c := nft.Chain{Name: "output", Base: &nft.Base{Type: "nat", Hook: unix.NF_INET_LOCAL_OUT, Priority: priorityDstNAT}}
+	const beforeDstNAT = -110 // Docker redirects the same address at -100
+	c := nft.Chain{Name: "output", Base: &nft.Base{Type: "nat", Hook: unix.NF_INET_LOCAL_OUT, Priority: beforeDstNAT}}
+	c.Rules = []nft.Rule{bypassRule()}
 	for _, proto := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {
 		c.Rules = append(c.Rules,
 			nft.R(nft.INet, nft.DaddrIn(single(asked)), nft.L4Proto(proto), nft.Dport.Is(asked.Port()), nft.DNATPort(to)))

@@ -111,5 +111,11 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 		}
 	}
 	slices.Sort(v.Managers)
+	for n := range s.Networks() {
+		if n.Spec.Attachable && n.Allocated() {
+			spec := swarmnet.NetworkSpec{Name: n.Spec.Name, Driver: n.Spec.Driver, Internal: n.Spec.Internal}
+			v.Attachable = append(v.Attachable, swarmnet.Network{ID: n.ID, Spec: spec, Subnets: n.Subnets})
+		}
+	}
 	return v
 }

@@ -36,7 +36,7 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 	node := rpcauth.Peer(ctx).Node
 	results, err := s.cfg.Backend.Propose(ctx, "node:"+string(node), state.CreateAttachment{
 		Sandbox: swarmnet.TaskID(req.GetSandbox()), Name: req.GetName(), Node: node, Attachment: a, Service: req.GetService(),
-		Hostname: req.GetHostname(),
+		Hostname: req.GetHostname(), Rename: req.GetRename(),
 	})
 	if err != nil {
 		return nil, err

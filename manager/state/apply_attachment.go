@@ -37,6 +37,9 @@ func (c CreateAttachment) apply(x *tx) *Rejection {
 			Status: swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: x.m.At}}
 		t.Spec.Hostname = swarmnet.FitHostname(c.Hostname)
 	}
+	if c.Rename {
+		t.ServiceName, t.Spec.Hostname = c.Name, swarmnet.FitHostname(c.Hostname)
+	}
 	if t, r = x.join(t, n, c.Service); r != nil {
 		return r
 	}
@@ -79,10 +82,10 @@ func (c CreateAttachment) endpoint(x *tx, t swarmnet.Task, n swarmnet.Network) (
 }
 
 // acceptRepeated handles a command for an attachment that already exists. It accepts the command if the settings are
-// the same, and rejects it otherwise. The only possible change is that the sandbox joins a service. A repeated command
-// may contain the addresses that were chosen for the first one.
+// the same, and rejects it otherwise. The sandbox may join a service and, with Rename, get other names. A repeated
+// command may contain the addresses that were chosen for the first one.
 func (c CreateAttachment) acceptRepeated(x *tx, t swarmnet.Task, n swarmnet.Network, e swarmnet.Endpoint) *Rejection {
-	same := t.ServiceName == c.Name && slices.Equal(e.Aliases, c.Attachment.Aliases) &&
+	same := t.ServiceName == c.Name && (c.Rename || slices.Equal(e.Aliases, c.Attachment.Aliases)) &&
 		(c.Attachment.MAC.IsZero() || c.Attachment.MAC == e.MAC)
 	for _, a := range c.Attachment.Addrs {
 		same = same && slices.ContainsFunc(e.Addrs, func(p netip.Prefix) bool { return p.Addr() == a })
@@ -90,7 +93,16 @@ func (c CreateAttachment) acceptRepeated(x *tx, t swarmnet.Task, n swarmnet.Netw
 	if !same {
 		return reject(AlreadyExists, "sandbox %s is on network %s already, with other settings: disconnect it first", t.Name(), n.Spec.Name)
 	}
-	if was, _ := x.s.Task(t.ID); was.Member != t.Member {
+	if c.Rename {
+		t.Networks, e.Aliases = slices.Clone(t.Networks), c.Attachment.Aliases
+		for i, a := range t.Networks {
+			if a.Network == n.ID {
+				t.Networks[i].Aliases = e.Aliases
+			}
+		}
+		x.putEndpoint(e)
+	}
+	if was, _ := x.s.Task(t.ID); was.Member != t.Member || c.Rename {
 		x.putTask(t)
 		x.enrol(t)
 	}

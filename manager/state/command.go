@@ -206,6 +206,8 @@ type (
 		Attachment swarmnet.NetworkAttachment
 		Service    string
 		Hostname   string
+		// Rename replaces the names of an existing sandbox and the aliases of an existing endpoint.
+		Rename bool
 	}
 	// DrainAttachment removes a sandbox that has joined a service from all load balancers until the sandbox runs again.
 	// It does nothing if the sandbox has not joined a service.

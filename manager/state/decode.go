@@ -180,7 +180,7 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 	case *pb.Command_CreateAttachment:
 		u := c.CreateAttachment
 		return CreateAttachment{swarmnet.TaskID(u.GetSandbox()), u.GetName(), swarmnet.NodeID(u.GetNode()),
-			got[swarmnet.NetworkAttachment](d)(wire.NetworkAttachmentFromProto(u.GetAttachment())), u.GetService(), u.GetHostname()}
+			got[swarmnet.NetworkAttachment](d)(wire.NetworkAttachmentFromProto(u.GetAttachment())), u.GetService(), u.GetHostname(), u.GetRename()}
 	case *pb.Command_DrainAttachment:
 		u := c.DrainAttachment
 		return DrainAttachment{swarmnet.TaskID(u.GetSandbox()), swarmnet.NodeID(u.GetNode())}

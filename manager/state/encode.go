@@ -169,7 +169,7 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 	case CreateAttachment:
 		m.Command = &pb.Command_CreateAttachment{CreateAttachment: &pb.CreateAttachment{
 			Sandbox: string(c.Sandbox), Name: c.Name, Node: string(c.Node), Attachment: wire.NetworkAttachmentToProto(c.Attachment),
-			Service: c.Service, Hostname: c.Hostname}}
+			Service: c.Service, Hostname: c.Hostname, Rename: c.Rename}}
 	case DrainAttachment:
 		m.Command = &pb.Command_DrainAttachment{DrainAttachment: &pb.DrainAttachment{Sandbox: string(c.Sandbox), Node: string(c.Node)}}
 	case RemoveAttachment:

@@ -79,6 +79,7 @@ func ClusterViewToProto(v swarmnet.ClusterView) *pb.ClusterView {
 		Id: string(v.ID), Epoch: v.Epoch, DataPathPort: uint32(v.DataPathPort), GossipKeys: each(v.GossipKeys, gossipKeyTo),
 		RootCert: octets(v.RootCert), Managers: words(v.Managers), FeatureLevel: v.FeatureLevel,
 		AddressRest: durationTo(v.AddressRest),
+		Attachable:  each(v.Attachable, NetworkToProto),
 	}
 }
 
@@ -91,5 +92,6 @@ func (d *decoder) clusterView(m *pb.ClusterView) swarmnet.ClusterView {
 		ID: swarmnet.ClusterID(m.GetId()), Epoch: m.GetEpoch(), DataPathPort: d.port("data_path_port", m.GetDataPathPort()),
 		GossipKeys: each(m.GetGossipKeys(), gossipKeyFrom), RootCert: octets(m.GetRootCert()), Managers: words(m.GetManagers()),
 		FeatureLevel: m.GetFeatureLevel(), AddressRest: d.duration("address_rest", m.GetAddressRest()),
+		Attachable: decodeEach(d, m.GetAttachable(), (*decoder).network),
 	}
 }

@@ -34,7 +34,7 @@ func SandboxToProto(s swarmnet.Sandbox) *pb.Sandbox {
 		Id: string(s.ID), Meta: metaTo(s.Meta), Spec: SandboxSpecToProto(s.Spec), Wanted: s.Wanted,
 		Endpoints: each(s.Endpoints, EndpointToProto), Ports: each(s.Ports, portTo),
 		State: enumTo[pb.SandboxState](s.State), Restarts: s.Restarts, Status: TaskStatusToProto(s.Status),
-		Started: timeTo(s.Started), Finished: timeTo(s.Finished),
+		Started: timeTo(s.Started), Finished: timeTo(s.Finished), Adoption: adoptionTo(s.Adoption),
 	}
 }
 
@@ -49,6 +49,7 @@ func (d *decoder) sandbox(m *pb.Sandbox) swarmnet.Sandbox {
 		State:    enumFrom(d, "sandbox state", m.GetState(), swarmnet.SandboxExited),
 		Restarts: m.GetRestarts(), Status: d.taskStatus(m.GetStatus()),
 		Started: d.time("sandbox.started", m.GetStarted()), Finished: d.time("sandbox.finished", m.GetFinished()),
+		Adoption: d.adoption(m.GetAdoption()),
 	}
 }
 

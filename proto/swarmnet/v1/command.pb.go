@@ -2161,7 +2161,9 @@ type CreateAttachment struct {
 	// Name or id of the external service that the sandbox joins. Empty: none.
 	Service string `protobuf:"bytes,5,opt,name=service,proto3" json:"service,omitempty"`
 	// Hostname of the sandbox. Empty: the default.
-	Hostname      string `protobuf:"bytes,6,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	Hostname string `protobuf:"bytes,6,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	// Replace the name and hostname of an existing sandbox, and the aliases of an existing endpoint.
+	Rename        bool `protobuf:"varint,7,opt,name=rename,proto3" json:"rename,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2236,6 +2238,13 @@ func (x *CreateAttachment) GetHostname() string {
 		return x.Hostname
 	}
 	return ""
+}
+
+func (x *CreateAttachment) GetRename() bool {
+	if x != nil {
+		return x.Rename
+	}
+	return false
 }
 
 type RemoveAttachment struct {
@@ -3123,7 +3132,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\">\n" +
 	"\x0eSetTaskMessage\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xd4\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xf2\x01\n" +
 	"\x10CreateAttachment\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3132,7 +3141,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"attachment\x18\x04 \x01(\v2\x1e.swarmnet.v1.NetworkAttachmentR\n" +
 	"attachment\x12\x18\n" +
 	"\aservice\x18\x05 \x01(\tR\aservice\x12$\n" +
-	"\bhostname\x18\x06 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\bhostname\"Z\n" +
+	"\bhostname\x18\x06 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\bhostname\x12\x1c\n" +
+	"\x06rename\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\x06rename\"Z\n" +
 	"\x10RemoveAttachment\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +

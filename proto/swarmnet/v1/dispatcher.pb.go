@@ -36,7 +36,9 @@ type AttachRequest struct {
 	// Name or id of the external service that the sandbox joins if the service is on the network. Empty: none.
 	Service string `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
 	// Hostname of the sandbox, which other members of the network resolve. Empty: the default.
-	Hostname      string `protobuf:"bytes,5,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	Hostname string `protobuf:"bytes,5,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	// Replace the name and hostname of an existing sandbox, and the aliases of an existing endpoint.
+	Rename        bool `protobuf:"varint,6,opt,name=rename,proto3" json:"rename,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -104,6 +106,13 @@ func (x *AttachRequest) GetHostname() string {
 		return x.Hostname
 	}
 	return ""
+}
+
+func (x *AttachRequest) GetRename() bool {
+	if x != nil {
+		return x.Rename
+	}
+	return false
 }
 
 type DrainRequest struct {
@@ -2121,7 +2130,7 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"\xb3\x01\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"\xcb\x01\n" +
 	"\rAttachRequest\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12>\n" +
@@ -2129,7 +2138,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"attachment\x18\x03 \x01(\v2\x1e.swarmnet.v1.NetworkAttachmentR\n" +
 	"attachment\x12\x18\n" +
 	"\aservice\x18\x04 \x01(\tR\aservice\x12\x1a\n" +
-	"\bhostname\x18\x05 \x01(\tR\bhostname\"(\n" +
+	"\bhostname\x18\x05 \x01(\tR\bhostname\x12\x16\n" +
+	"\x06rename\x18\x06 \x01(\bR\x06rename\"(\n" +
 	"\fDrainRequest\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\"'\n" +
 	"\rDrainResponse\x12\x16\n" +

@@ -2489,6 +2489,263 @@ func (x *ExecExit) GetErr() string {
 	return ""
 }
 
+// AdoptSandboxRequest asks for one endpoint in another program's network namespace.
+type AdoptSandboxRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Program that will release the endpoint, such as "cni/NETWORK". The daemon itself uses "docker". Required.
+	Owner string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Owner's id of the endpoint. Required.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// One overlay or bridge network, and optionally name, hostname, labels, name servers and ports. If another sandbox
+	// has the name, it becomes an alias.
+	Spec *SandboxSpec `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
+	// Absolute path of the namespace. It must stay valid until the release.
+	Netns string `protobuf:"bytes,4,opt,name=netns,proto3" json:"netns,omitempty"`
+	// Name of the interface in the namespace. Empty: the first free one of eth0, eth1 and so on.
+	Interface string `protobuf:"bytes,5,opt,name=interface,proto3" json:"interface,omitempty"`
+	// The owner binds the published ports on the host, so the node only forwards them.
+	PortsHeld     bool `protobuf:"varint,6,opt,name=ports_held,json=portsHeld,proto3" json:"ports_held,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptSandboxRequest) Reset() {
+	*x = AdoptSandboxRequest{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptSandboxRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptSandboxRequest) ProtoMessage() {}
+
+func (x *AdoptSandboxRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptSandboxRequest.ProtoReflect.Descriptor instead.
+func (*AdoptSandboxRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *AdoptSandboxRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *AdoptSandboxRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *AdoptSandboxRequest) GetSpec() *SandboxSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *AdoptSandboxRequest) GetNetns() string {
+	if x != nil {
+		return x.Netns
+	}
+	return ""
+}
+
+func (x *AdoptSandboxRequest) GetInterface() string {
+	if x != nil {
+		return x.Interface
+	}
+	return ""
+}
+
+func (x *AdoptSandboxRequest) GetPortsHeld() bool {
+	if x != nil {
+		return x.PortsHeld
+	}
+	return false
+}
+
+// AdoptSandboxResponse describes the endpoint of an adoption.
+type AdoptSandboxResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sandbox with all its endpoints.
+	Sandbox *Sandbox `protobuf:"bytes,1,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
+	// The requested endpoint.
+	Endpoint *Endpoint `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	// Addresses of its gateways, at most one of each family.
+	Gateways [][]byte `protobuf:"bytes,3,rep,name=gateways,proto3" json:"gateways,omitempty"`
+	// MTU of its interface, in bytes.
+	Mtu           uint32 `protobuf:"varint,4,opt,name=mtu,proto3" json:"mtu,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptSandboxResponse) Reset() {
+	*x = AdoptSandboxResponse{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptSandboxResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptSandboxResponse) ProtoMessage() {}
+
+func (x *AdoptSandboxResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptSandboxResponse.ProtoReflect.Descriptor instead.
+func (*AdoptSandboxResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *AdoptSandboxResponse) GetSandbox() *Sandbox {
+	if x != nil {
+		return x.Sandbox
+	}
+	return nil
+}
+
+func (x *AdoptSandboxResponse) GetEndpoint() *Endpoint {
+	if x != nil {
+		return x.Endpoint
+	}
+	return nil
+}
+
+func (x *AdoptSandboxResponse) GetGateways() [][]byte {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
+}
+
+func (x *AdoptSandboxResponse) GetMtu() uint32 {
+	if x != nil {
+		return x.Mtu
+	}
+	return 0
+}
+
+// ReleaseSandboxRequest names an endpoint of AdoptSandbox.
+type ReleaseSandboxRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// AdoptSandboxRequest.owner.
+	Owner string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// AdoptSandboxRequest.key.
+	Key           string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseSandboxRequest) Reset() {
+	*x = ReleaseSandboxRequest{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseSandboxRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseSandboxRequest) ProtoMessage() {}
+
+func (x *ReleaseSandboxRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseSandboxRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseSandboxRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ReleaseSandboxRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ReleaseSandboxRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+// ReleaseSandboxResponse is empty.
+type ReleaseSandboxResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseSandboxResponse) Reset() {
+	*x = ReleaseSandboxResponse{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseSandboxResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseSandboxResponse) ProtoMessage() {}
+
+func (x *ReleaseSandboxResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseSandboxResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseSandboxResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{39}
+}
+
 var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_local_proto_rawDesc = "" +
@@ -2659,7 +2916,24 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\amessage\"0\n" +
 	"\bExecExit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x10\n" +
-	"\x03err\x18\x02 \x01(\tR\x03err2\xa6\x11\n" +
+	"\x03err\x18\x02 \x01(\tR\x03err\"\xbe\x01\n" +
+	"\x13AdoptSandboxRequest\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12,\n" +
+	"\x04spec\x18\x03 \x01(\v2\x18.swarmnet.v1.SandboxSpecR\x04spec\x12\x14\n" +
+	"\x05netns\x18\x04 \x01(\tR\x05netns\x12\x1c\n" +
+	"\tinterface\x18\x05 \x01(\tR\tinterface\x12\x1d\n" +
+	"\n" +
+	"ports_held\x18\x06 \x01(\bR\tportsHeld\"\xa7\x01\n" +
+	"\x14AdoptSandboxResponse\x12.\n" +
+	"\asandbox\x18\x01 \x01(\v2\x14.swarmnet.v1.SandboxR\asandbox\x121\n" +
+	"\bendpoint\x18\x02 \x01(\v2\x15.swarmnet.v1.EndpointR\bendpoint\x12\x1a\n" +
+	"\bgateways\x18\x03 \x03(\fR\bgateways\x12\x10\n" +
+	"\x03mtu\x18\x04 \x01(\rR\x03mtu\"?\n" +
+	"\x15ReleaseSandboxRequest\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
+	"\x16ReleaseSandboxResponse2\xe4\x12\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -2682,7 +2956,9 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x05Stats\x12\x19.swarmnet.v1.StatsRequest\x1a\x1a.swarmnet.v1.StatsResponse\"\x05\x8a\xb5\x18\x01\x04\x12>\n" +
 	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\x05\x8a\xb5\x18\x01\x04\x12H\n" +
 	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12]\n" +
-	"\rRemoveSandbox\x12!.swarmnet.v1.RemoveSandboxRequest\x1a\".swarmnet.v1.RemoveSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12B\n" +
+	"\rRemoveSandbox\x12!.swarmnet.v1.RemoveSandboxRequest\x1a\".swarmnet.v1.RemoveSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
+	"\fAdoptSandbox\x12 .swarmnet.v1.AdoptSandboxRequest\x1a!.swarmnet.v1.AdoptSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12`\n" +
+	"\x0eReleaseSandbox\x12\".swarmnet.v1.ReleaseSandboxRequest\x1a#.swarmnet.v1.ReleaseSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12B\n" +
 	"\vWaitSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12Q\n" +
 	"\x0eConnectNetwork\x12\".swarmnet.v1.ConnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\x11DisconnectNetwork\x12%.swarmnet.v1.DisconnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
@@ -2705,7 +2981,7 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_local_proto_rawDescData
 }
 
-var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DiffRequest)(nil),              // 0: swarmnet.v1.DiffRequest
 	(*DoctorRequest)(nil),            // 1: swarmnet.v1.DoctorRequest
@@ -2743,112 +3019,124 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*WindowSize)(nil),               // 33: swarmnet.v1.WindowSize
 	(*ExecResponse)(nil),             // 34: swarmnet.v1.ExecResponse
 	(*ExecExit)(nil),                 // 35: swarmnet.v1.ExecExit
-	(*ClusterSpec)(nil),              // 36: swarmnet.v1.ClusterSpec
-	(Availability)(0),                // 37: swarmnet.v1.Availability
-	(Role)(0),                        // 38: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),      // 39: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 40: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),              // 41: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                  // 42: swarmnet.v1.Sandbox
-	(*NetworkAttachment)(nil),        // 43: swarmnet.v1.NetworkAttachment
-	(*CreateNetworkRequest)(nil),     // 44: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 45: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 46: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 47: swarmnet.v1.EventsRequest
-	(*Network)(nil),                  // 48: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 49: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 50: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 51: swarmnet.v1.Event
-	(*NodeDiff)(nil),                 // 52: swarmnet.v1.NodeDiff
+	(*AdoptSandboxRequest)(nil),      // 36: swarmnet.v1.AdoptSandboxRequest
+	(*AdoptSandboxResponse)(nil),     // 37: swarmnet.v1.AdoptSandboxResponse
+	(*ReleaseSandboxRequest)(nil),    // 38: swarmnet.v1.ReleaseSandboxRequest
+	(*ReleaseSandboxResponse)(nil),   // 39: swarmnet.v1.ReleaseSandboxResponse
+	(*ClusterSpec)(nil),              // 40: swarmnet.v1.ClusterSpec
+	(Availability)(0),                // 41: swarmnet.v1.Availability
+	(Role)(0),                        // 42: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),      // 43: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 44: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),              // 45: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                  // 46: swarmnet.v1.Sandbox
+	(*NetworkAttachment)(nil),        // 47: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                 // 48: swarmnet.v1.Endpoint
+	(*CreateNetworkRequest)(nil),     // 49: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),      // 50: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                // 51: swarmnet.v1.ObjectRef
+	(*EventsRequest)(nil),            // 52: swarmnet.v1.EventsRequest
+	(*Network)(nil),                  // 53: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 54: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 55: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 56: swarmnet.v1.Event
+	(*NodeDiff)(nil),                 // 57: swarmnet.v1.NodeDiff
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
-	36, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	37, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
-	37, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
-	38, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
-	38, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
-	39, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
-	40, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	40, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	40, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
-	41, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	42, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
-	39, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
+	40, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	41, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
+	41, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
+	42, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
+	42, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
+	43, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
+	44, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	44, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	44, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
+	45, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	46, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
+	43, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
 	26, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
 	25, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
-	40, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
-	39, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
-	40, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	39, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	43, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	44, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	43, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	44, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	43, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	47, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
 	32, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
 	33, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
 	33, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
 	35, // 23: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	6,  // 24: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
-	8,  // 25: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
-	10, // 26: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
-	12, // 27: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	44, // 28: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	45, // 29: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	46, // 30: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	46, // 31: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	16, // 32: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	17, // 33: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	46, // 34: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	46, // 35: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	19, // 36: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	19, // 37: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	20, // 38: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	21, // 39: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	23, // 40: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	46, // 41: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	31, // 42: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	27, // 43: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	46, // 44: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	29, // 45: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	30, // 46: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	31, // 47: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	47, // 48: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	14, // 49: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	1,  // 50: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 51: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 52: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	7,  // 53: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 54: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 55: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 56: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	48, // 57: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	49, // 58: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	48, // 59: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	50, // 60: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	42, // 61: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	18, // 62: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	42, // 63: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	42, // 64: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	42, // 65: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	42, // 66: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	42, // 67: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	42, // 68: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	24, // 69: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	22, // 70: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	34, // 71: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	28, // 72: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	42, // 73: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	42, // 74: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	42, // 75: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	34, // 76: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	51, // 77: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	15, // 78: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	2,  // 79: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	52, // 80: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 81: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	53, // [53:82] is the sub-list for method output_type
-	24, // [24:53] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	45, // 24: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	46, // 25: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
+	48, // 26: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	6,  // 27: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
+	8,  // 28: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
+	10, // 29: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
+	12, // 30: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
+	49, // 31: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	50, // 32: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	51, // 33: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	51, // 34: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	16, // 35: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	17, // 36: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	51, // 37: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	51, // 38: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	19, // 39: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	19, // 40: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	20, // 41: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	21, // 42: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	23, // 43: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	51, // 44: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	31, // 45: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	27, // 46: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	36, // 47: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	38, // 48: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	51, // 49: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	29, // 50: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	30, // 51: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	31, // 52: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	52, // 53: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	14, // 54: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	1,  // 55: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 56: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 57: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	7,  // 58: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 59: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 60: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 61: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	53, // 62: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	54, // 63: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	53, // 64: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	55, // 65: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	46, // 66: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	18, // 67: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	46, // 68: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	46, // 69: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	46, // 70: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	46, // 71: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	46, // 72: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	46, // 73: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	24, // 74: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	22, // 75: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	34, // 76: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	28, // 77: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	37, // 78: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	39, // 79: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	46, // 80: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	46, // 81: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	46, // 82: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	34, // 83: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	56, // 84: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	15, // 85: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	2,  // 86: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	57, // 87: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 88: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	58, // [58:89] is the sub-list for method output_type
+	27, // [27:58] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_local_proto_init() }
@@ -2877,7 +3165,7 @@ func file_swarmnet_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_local_proto_rawDesc), len(file_swarmnet_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

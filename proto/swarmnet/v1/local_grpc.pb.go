@@ -39,6 +39,8 @@ const (
 	Local_Top_FullMethodName               = "/swarmnet.v1.Local/Top"
 	Local_Attach_FullMethodName            = "/swarmnet.v1.Local/Attach"
 	Local_RemoveSandbox_FullMethodName     = "/swarmnet.v1.Local/RemoveSandbox"
+	Local_AdoptSandbox_FullMethodName      = "/swarmnet.v1.Local/AdoptSandbox"
+	Local_ReleaseSandbox_FullMethodName    = "/swarmnet.v1.Local/ReleaseSandbox"
 	Local_WaitSandbox_FullMethodName       = "/swarmnet.v1.Local/WaitSandbox"
 	Local_ConnectNetwork_FullMethodName    = "/swarmnet.v1.Local/ConnectNetwork"
 	Local_DisconnectNetwork_FullMethodName = "/swarmnet.v1.Local/DisconnectNetwork"
@@ -110,6 +112,11 @@ type LocalClient interface {
 	Attach(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error)
 	// RemoveSandbox removes a sandbox.
 	RemoveSandbox(ctx context.Context, in *RemoveSandboxRequest, opts ...grpc.CallOption) (*RemoveSandboxResponse, error)
+	// AdoptSandbox adds an endpoint to a network namespace that another program has made, and returns when it works. All
+	// endpoints in one namespace form one sandbox. A repeated call changes the names, labels and ports that differ.
+	AdoptSandbox(ctx context.Context, in *AdoptSandboxRequest, opts ...grpc.CallOption) (*AdoptSandboxResponse, error)
+	// ReleaseSandbox removes an endpoint of AdoptSandbox, and the sandbox with the last one. An unknown key is no error.
+	ReleaseSandbox(ctx context.Context, in *ReleaseSandboxRequest, opts ...grpc.CallOption) (*ReleaseSandboxResponse, error)
 	// WaitSandbox returns when the process has ended, or at once if it does not run.
 	WaitSandbox(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Sandbox, error)
 	// ConnectNetwork connects a sandbox to another network. A running task of a service can also be connected, to an
@@ -346,6 +353,26 @@ func (c *localClient) RemoveSandbox(ctx context.Context, in *RemoveSandboxReques
 	return out, nil
 }
 
+func (c *localClient) AdoptSandbox(ctx context.Context, in *AdoptSandboxRequest, opts ...grpc.CallOption) (*AdoptSandboxResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AdoptSandboxResponse)
+	err := c.cc.Invoke(ctx, Local_AdoptSandbox_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *localClient) ReleaseSandbox(ctx context.Context, in *ReleaseSandboxRequest, opts ...grpc.CallOption) (*ReleaseSandboxResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReleaseSandboxResponse)
+	err := c.cc.Invoke(ctx, Local_ReleaseSandbox_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *localClient) WaitSandbox(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Sandbox, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Sandbox)
@@ -526,6 +553,11 @@ type LocalServer interface {
 	Attach(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error
 	// RemoveSandbox removes a sandbox.
 	RemoveSandbox(context.Context, *RemoveSandboxRequest) (*RemoveSandboxResponse, error)
+	// AdoptSandbox adds an endpoint to a network namespace that another program has made, and returns when it works. All
+	// endpoints in one namespace form one sandbox. A repeated call changes the names, labels and ports that differ.
+	AdoptSandbox(context.Context, *AdoptSandboxRequest) (*AdoptSandboxResponse, error)
+	// ReleaseSandbox removes an endpoint of AdoptSandbox, and the sandbox with the last one. An unknown key is no error.
+	ReleaseSandbox(context.Context, *ReleaseSandboxRequest) (*ReleaseSandboxResponse, error)
 	// WaitSandbox returns when the process has ended, or at once if it does not run.
 	WaitSandbox(context.Context, *ObjectRef) (*Sandbox, error)
 	// ConnectNetwork connects a sandbox to another network. A running task of a service can also be connected, to an
@@ -618,6 +650,12 @@ func (UnimplementedLocalServer) Attach(grpc.BidiStreamingServer[ExecRequest, Exe
 }
 func (UnimplementedLocalServer) RemoveSandbox(context.Context, *RemoveSandboxRequest) (*RemoveSandboxResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveSandbox not implemented")
+}
+func (UnimplementedLocalServer) AdoptSandbox(context.Context, *AdoptSandboxRequest) (*AdoptSandboxResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AdoptSandbox not implemented")
+}
+func (UnimplementedLocalServer) ReleaseSandbox(context.Context, *ReleaseSandboxRequest) (*ReleaseSandboxResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseSandbox not implemented")
 }
 func (UnimplementedLocalServer) WaitSandbox(context.Context, *ObjectRef) (*Sandbox, error) {
 	return nil, status.Error(codes.Unimplemented, "method WaitSandbox not implemented")
@@ -1016,6 +1054,42 @@ func _Local_RemoveSandbox_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Local_AdoptSandbox_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AdoptSandboxRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).AdoptSandbox(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_AdoptSandbox_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).AdoptSandbox(ctx, req.(*AdoptSandboxRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Local_ReleaseSandbox_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseSandboxRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).ReleaseSandbox(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_ReleaseSandbox_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).ReleaseSandbox(ctx, req.(*ReleaseSandboxRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Local_WaitSandbox_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ObjectRef)
 	if err := dec(in); err != nil {
@@ -1228,6 +1302,14 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveSandbox",
 			Handler:    _Local_RemoveSandbox_Handler,
+		},
+		{
+			MethodName: "AdoptSandbox",
+			Handler:    _Local_AdoptSandbox_Handler,
+		},
+		{
+			MethodName: "ReleaseSandbox",
+			Handler:    _Local_ReleaseSandbox_Handler,
 		},
 		{
 			MethodName: "WaitSandbox",

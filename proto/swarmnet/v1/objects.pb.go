@@ -5282,7 +5282,9 @@ type ClusterView struct {
 	// Cluster.feature_level.
 	FeatureLevel uint32 `protobuf:"varint,7,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	// ClusterSpec.address_rest.
-	AddressRest   *durationpb.Duration `protobuf:"bytes,8,opt,name=address_rest,json=addressRest,proto3" json:"address_rest,omitempty"`
+	AddressRest *durationpb.Duration `protobuf:"bytes,8,opt,name=address_rest,json=addressRest,proto3" json:"address_rest,omitempty"`
+	// All attachable networks, with only the fields that container engines need.
+	Attachable    []*Network `protobuf:"bytes,9,rep,name=attachable,proto3" json:"attachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5369,6 +5371,13 @@ func (x *ClusterView) GetFeatureLevel() uint32 {
 func (x *ClusterView) GetAddressRest() *durationpb.Duration {
 	if x != nil {
 		return x.AddressRest
+	}
+	return nil
+}
+
+func (x *ClusterView) GetAttachable() []*Network {
+	if x != nil {
+		return x.Attachable
 	}
 	return nil
 }
@@ -5509,7 +5518,9 @@ type Sandbox struct {
 	// Time of the last end.
 	Finished *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=finished,proto3" json:"finished,omitempty"`
 	// Name of the service, if the sandbox is a service's task. Otherwise empty.
-	Service       string `protobuf:"bytes,12,opt,name=service,proto3" json:"service,omitempty"`
+	Service string `protobuf:"bytes,12,opt,name=service,proto3" json:"service,omitempty"`
+	// Set if another program has made the network namespace.
+	Adoption      *Adoption `protobuf:"bytes,13,opt,name=adoption,proto3" json:"adoption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5628,6 +5639,168 @@ func (x *Sandbox) GetService() string {
 	return ""
 }
 
+func (x *Sandbox) GetAdoption() *Adoption {
+	if x != nil {
+		return x.Adoption
+	}
+	return nil
+}
+
+// Adoption describes a sandbox in another program's network namespace.
+type Adoption struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Path at which that program keeps the namespace.
+	Netns string `protobuf:"bytes,1,opt,name=netns,proto3" json:"netns,omitempty"`
+	// The engine has a resolver of its own, which gets the queries for other names.
+	Resolver bool `protobuf:"varint,2,opt,name=resolver,proto3" json:"resolver,omitempty"`
+	// One claim for each endpoint.
+	Claims        []*Claim `protobuf:"bytes,3,rep,name=claims,proto3" json:"claims,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Adoption) Reset() {
+	*x = Adoption{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Adoption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Adoption) ProtoMessage() {}
+
+func (x *Adoption) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
+func (*Adoption) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *Adoption) GetNetns() string {
+	if x != nil {
+		return x.Netns
+	}
+	return ""
+}
+
+func (x *Adoption) GetResolver() bool {
+	if x != nil {
+		return x.Resolver
+	}
+	return false
+}
+
+func (x *Adoption) GetClaims() []*Claim {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+// Claim is an engine's request for one endpoint of an adopted sandbox.
+type Claim struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// AdoptSandboxRequest.owner.
+	Owner string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// AdoptSandboxRequest.key.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// Network id.
+	Network string `protobuf:"bytes,3,opt,name=network,proto3" json:"network,omitempty"`
+	// Ports that are published while the claim exists.
+	Ports []*PortSpec `protobuf:"bytes,4,rep,name=ports,proto3" json:"ports,omitempty"`
+	// AdoptSandboxRequest.ports_held.
+	PortsHeld bool `protobuf:"varint,5,opt,name=ports_held,json=portsHeld,proto3" json:"ports_held,omitempty"`
+	// The engine is moving the interface into the namespace or out of it.
+	Moving        bool `protobuf:"varint,6,opt,name=moving,proto3" json:"moving,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Claim) Reset() {
+	*x = Claim{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Claim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Claim) ProtoMessage() {}
+
+func (x *Claim) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Claim.ProtoReflect.Descriptor instead.
+func (*Claim) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Claim) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Claim) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Claim) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *Claim) GetPorts() []*PortSpec {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *Claim) GetPortsHeld() bool {
+	if x != nil {
+		return x.PortsHeld
+	}
+	return false
+}
+
+func (x *Claim) GetMoving() bool {
+	if x != nil {
+		return x.Moving
+	}
+	return false
+}
+
 // NodeDiff is the result of comparing the kernel state of a node with the desired state.
 type NodeDiff struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5646,7 +5819,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5831,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5844,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -5717,7 +5890,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5729,7 +5902,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5742,7 +5915,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Difference) GetPart() string {
@@ -6152,7 +6325,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x02ca\x18\x06 \x01(\v2!.swarmnet.v1.CertificateAuthorityR\x02ca\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12-\n" +
 	"\rfeature_level\x18\b \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12+\n" +
-	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xae\x02\n" +
+	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xe4\x02\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -6162,7 +6335,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\troot_cert\x18\x05 \x01(\fR\brootCert\x12\x1a\n" +
 	"\bmanagers\x18\x06 \x03(\tR\bmanagers\x12#\n" +
 	"\rfeature_level\x18\a \x01(\rR\ffeatureLevel\x12<\n" +
-	"\faddress_rest\x18\b \x01(\v2\x19.google.protobuf.DurationR\vaddressRest\"\xd1\x02\n" +
+	"\faddress_rest\x18\b \x01(\v2\x19.google.protobuf.DurationR\vaddressRest\x124\n" +
+	"\n" +
+	"attachable\x18\t \x03(\v2\x14.swarmnet.v1.NetworkR\n" +
+	"attachable\"\xd1\x02\n" +
 	"\vSandboxSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04task\x18\x02 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\x12,\n" +
@@ -6173,7 +6349,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05ports\x18\x06 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x1f\n" +
 	"\vauto_remove\x18\a \x01(\bR\n" +
 	"autoRemove\x12*\n" +
-	"\x11start_with_daemon\x18\b \x01(\bR\x0fstartWithDaemon\"\xee\x03\n" +
+	"\x11start_with_daemon\x18\b \x01(\bR\x0fstartWithDaemon\"\xa1\x04\n" +
 	"\aSandbox\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -6187,7 +6363,20 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\astarted\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x126\n" +
 	"\bfinished\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\bfinished\x12\x18\n" +
-	"\aservice\x18\f \x01(\tR\aservice\"\xb1\x01\n" +
+	"\aservice\x18\f \x01(\tR\aservice\x121\n" +
+	"\badoption\x18\r \x01(\v2\x15.swarmnet.v1.AdoptionR\badoption\"h\n" +
+	"\bAdoption\x12\x14\n" +
+	"\x05netns\x18\x01 \x01(\tR\x05netns\x12\x1a\n" +
+	"\bresolver\x18\x02 \x01(\bR\bresolver\x12*\n" +
+	"\x06claims\x18\x03 \x03(\v2\x12.swarmnet.v1.ClaimR\x06claims\"\xad\x01\n" +
+	"\x05Claim\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
+	"\anetwork\x18\x03 \x01(\tR\anetwork\x12+\n" +
+	"\x05ports\x18\x04 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x1d\n" +
+	"\n" +
+	"ports_held\x18\x05 \x01(\bR\tportsHeld\x12\x16\n" +
+	"\x06moving\x18\x06 \x01(\bR\x06moving\"\xb1\x01\n" +
 	"\bNodeDiff\x129\n" +
 	"\vdifferences\x18\x01 \x03(\v2\x17.swarmnet.v1.DifferenceR\vdifferences\x12\x18\n" +
 	"\aunknown\x18\x02 \x03(\tR\aunknown\x12\x1a\n" +
@@ -6317,7 +6506,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -6385,29 +6574,31 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*ClusterView)(nil),           // 63: swarmnet.v1.ClusterView
 	(*SandboxSpec)(nil),           // 64: swarmnet.v1.SandboxSpec
 	(*Sandbox)(nil),               // 65: swarmnet.v1.Sandbox
-	(*NodeDiff)(nil),              // 66: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 67: swarmnet.v1.Difference
-	nil,                           // 68: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 69: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 70: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 71: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 72: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 73: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 74: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 75: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 76: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 77: google.protobuf.Duration
+	(*Adoption)(nil),              // 66: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 67: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 68: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 69: swarmnet.v1.Difference
+	nil,                           // 70: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 71: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 72: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 73: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 74: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 75: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 76: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 77: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 78: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	76,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	68,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	78,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	78,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	70,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	18,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	48,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	76,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	78,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
 	19,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	20,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
 	21,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
@@ -6419,13 +6610,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	18,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	18,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	69,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	70,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	71,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	71,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	72,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	73,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	26,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	18,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	18,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	72,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	74,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	19,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	27,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	28,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -6437,11 +6628,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	77,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	79,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	77,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	73,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	79,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	75,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	47,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	33,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -6450,8 +6641,8 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	34,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	34,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	76,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	76,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	78,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	78,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	19,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	35,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	35,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -6462,22 +6653,22 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	77,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	77,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	77,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	77,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	77,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	79,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	79,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	79,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	79,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	79,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
 	14,  // 68: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	74,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	76,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	43,  // 70: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	44,  // 71: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	41,  // 72: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	45,  // 73: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	42,  // 74: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	77,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	79,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	50,  // 76: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	51,  // 77: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	75,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	77,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	52,  // 79: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	53,  // 80: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	46,  // 81: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
@@ -6486,7 +6677,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	15,  // 84: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	54,  // 85: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	10,  // 86: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	76,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	78,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	13,  // 88: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	19,  // 89: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
 	47,  // 90: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
@@ -6494,15 +6685,15 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	32,  // 92: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	11,  // 93: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	55,  // 94: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	76,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	76,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	78,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	78,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	33,  // 97: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
 	18,  // 98: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	57,  // 99: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	77,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	77,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	77,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	77,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	79,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	79,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	79,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	79,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
 	0,   // 104: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
 	19,  // 105: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
 	58,  // 106: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
@@ -6510,26 +6701,30 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	60,  // 108: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
 	61,  // 109: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	60,  // 110: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	77,  // 111: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	47,  // 112: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	16,  // 113: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	33,  // 114: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	32,  // 115: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	19,  // 116: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	64,  // 117: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	30,  // 118: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	32,  // 119: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	17,  // 120: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	55,  // 121: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	76,  // 122: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	76,  // 123: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	67,  // 124: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	24,  // 125: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	126, // [126:126] is the sub-list for method output_type
-	126, // [126:126] is the sub-list for method input_type
-	126, // [126:126] is the sub-list for extension type_name
-	126, // [126:126] is the sub-list for extension extendee
-	0,   // [0:126] is the sub-list for field type_name
+	79,  // 111: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	29,  // 112: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	47,  // 113: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	16,  // 114: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	33,  // 115: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	32,  // 116: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	19,  // 117: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	64,  // 118: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	30,  // 119: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	32,  // 120: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	17,  // 121: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	55,  // 122: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	78,  // 123: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	78,  // 124: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	66,  // 125: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	67,  // 126: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	32,  // 127: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	69,  // 128: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	24,  // 129: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	130, // [130:130] is the sub-list for method output_type
+	130, // [130:130] is the sub-list for method input_type
+	130, // [130:130] is the sub-list for extension type_name
+	130, // [130:130] is the sub-list for extension extendee
+	0,   // [0:130] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -6545,7 +6740,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      18,
-			NumMessages:   58,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,221 @@
+package daemon
+
+import (
+	"context"
+	"hash/crc32"
+	"slices"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/agent/sandbox"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// namespaceLocks serializes the changes of each adopted namespace, by a hash of its path.
+type namespaceLocks [256]sync.Mutex
+
+func (l *namespaceLocks) lock(path string) (unlock func()) {
+	mu := &l[uint8(crc32.ChecksumIEEE([]byte(path)))]
+	mu.Lock()
+	return mu.Unlock
+}
+
+func (d *daemon) namespaces() *sandbox.Sandboxes { return agent.Namespaces(d.cfg.RunDir) }
+
+func (s *localServer) AdoptSandbox(ctx context.Context, req *pb.AdoptSandboxRequest) (*pb.AdoptSandboxResponse, error) {
+	spec, err := wire.SandboxSpecFromProto(req.GetSpec())
+	if err != nil {
+		return nil, badRequest(err)
+	}
+	r := local.AdoptRequest{
+		Owner: req.GetOwner(), Key: req.GetKey(), Spec: spec,
+		Netns: req.GetNetns(), Interface: req.GetInterface(), PortsHeld: req.GetPortsHeld(),
+	}
+	if err := r.Validate(); err != nil {
+		return nil, refusal(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	defer cancel()
+	if err := s.removeAbandoned(ctx); err != nil {
+		return nil, err
+	}
+	defer s.d.adopting.lock(r.Netns)()
+	id, repeated, err := s.identify(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.claim(ctx, id, r); err != nil {
+		return nil, err
+	}
+	resp, err := s.completeAdoption(ctx, id, r)
+	if err != nil && !repeated {
+		s.undoClaim(ctx, r)
+	}
+	return resp, err
+}
+
+// identify returns the id of the sandbox for a request, which may be new, and whether the claim exists already.
+func (s *localServer) identify(r local.AdoptRequest) (id swarmnet.TaskID, repeated bool, err error) {
+	name, err := s.d.namespaces().Identify(r.Netns)
+	if err != nil {
+		return "", false, badRequest(err)
+	}
+	id, st := swarmnet.TaskID(name), s.d.local.Read()
+	claimed, _, repeated := st.Claimed(r.Owner, r.Key)
+	switch {
+	case repeated && claimed.ID != id:
+		return "", false, status.Errorf(codes.AlreadyExists, "key %q has another namespace: release it first", r.Key)
+	case id == "":
+		id = swarmnet.TaskID(swarmnet.NewID())
+	case st.Sandboxes[id].Adoption == nil:
+		return "", false, status.Errorf(codes.FailedPrecondition,
+			"%q is the namespace of sandbox %s: use `swarmnet network connect`", r.Netns, swarmnet.ShortID(id))
+	}
+	if !repeated && r.Interface != "" {
+		if err := sandbox.CheckFree(r.Netns, r.Interface); err != nil {
+			return "", false, status.Error(codes.AlreadyExists, err.Error())
+		}
+	}
+	return id, repeated, nil
+}
+
+// claim stores a request. It gets the endpoint from the managers if the network is the cluster's. The caller has
+// locked the namespace.
+func (s *localServer) claim(ctx context.Context, id swarmnet.TaskID, r local.AdoptRequest) (err error) {
+	env, a, err := s.d.env(ctx)
+	if err != nil {
+		return err
+	}
+	if r.PortsHeld {
+		env.Busy = a.PortPublisher
+	}
+	env.Busy = remembered(env.Busy)
+	st := s.d.local.Read()
+	r = st.Named(id, r)
+	// A worker may not know the network yet. Other refusals come before the managers change anything.
+	if _, err := st.Adopt(id, r, env); err != nil && status.Code(refusal(err)) != codes.NotFound {
+		return refusal(err)
+	}
+	network, err := s.attachClaim(ctx, a, id, r)
+	if network.ID != "" {
+		r.Spec.Networks[0].Network, env.Cluster = network.ID, append(env.Cluster, network)
+		defer func() {
+			if _, had := st.Sandboxes[id].Interfaces[network.ID]; err != nil && !had {
+				s.detach(ctx, a, id, network.ID)
+			}
+		}()
+	}
+	if err == nil {
+		_, err = s.d.local.Read().Adopt(id, r, env) // look up the ports outside the step: see start
+	}
+	if err == nil {
+		_, err = s.d.local.Step(func(st local.State) (local.State, error) { return st.Adopt(id, r, env) })
+	}
+	return refusal(err)
+}
+
+// remembered returns a function that calls holder once for each port.
+func remembered(holder func(swarmnet.PortSpec) string) func(swarmnet.PortSpec) string {
+	answers := map[swarmnet.PortSpec]string{}
+	return func(p swarmnet.PortSpec) string {
+		if _, known := answers[p]; !known {
+			answers[p] = holder(p)
+		}
+		return answers[p]
+	}
+}
+
+// attachClaim tells the managers a claim, if it has anything new for them. Then it returns their network.
+func (s *localServer) attachClaim(ctx context.Context, a *agent.Agent, id swarmnet.TaskID,
+	r local.AdoptRequest) (swarmnet.Network, error) {
+	st, att, service := s.d.local.Read(), r.Spec.Networks[0], requestedService(r.Spec)
+	member := a.Assigned().Tasks[id].Member != ""
+	if _, err := st.Network(string(att.Network)); err == nil || s.d.current() == nil {
+		if err == nil && service != "" && !member {
+			err = notJoined(r.Spec)
+		}
+		return swarmnet.Network{}, err
+	}
+	sb, exists := st.Sandboxes[id]
+	_, was, repeated := st.Claimed(r.Owner, r.Key)
+	attach := a.Attach
+	switch {
+	case exists && (sb.Spec.Name != r.Spec.Name || sb.Spec.Task.Hostname != r.Spec.Task.Hostname),
+		repeated && !slices.Equal(was.Spec.Networks[0].Aliases, att.Aliases):
+		attach = a.Rename
+	case repeated && (service == "" || member && service == requestedService(sb.Spec)):
+		return swarmnet.Network{}, nil
+	}
+	got, err := attach(ctx, id, r.Spec.Name, r.Spec.Task.Hostname, att, service)
+	if err == nil && service != "" && !member && got.Endpoint.Service == "" {
+		err = notJoined(r.Spec)
+	}
+	return got.Network, err
+}
+
+// mount gives the namespace of an adopted sandbox the sandbox's name. The agent then begins to work in it.
+func (d *daemon) mount(id swarmnet.TaskID) error {
+	sb := d.local.Read().Sandboxes[id]
+	if !sb.Unmounted || sb.Removing {
+		return nil
+	}
+	if err := d.namespaces().Adopt(string(id), sb.Adoption.Netns); err != nil {
+		return err
+	}
+	_, err := d.local.Step(func(st local.State) (local.State, error) { return st.Mounted(id), nil })
+	return err
+}
+
+// completeAdoption mounts the namespace, and returns when the claim's interface and the resolver work.
+func (s *localServer) completeAdoption(ctx context.Context, id swarmnet.TaskID,
+	r local.AdoptRequest) (*pb.AdoptSandboxResponse, error) {
+	a, err := s.d.awaitAgent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err = s.d.mount(id); err == nil {
+		err = a.WaitHeld(ctx, id)
+	}
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	sb, r, ok := s.d.local.Read().Claimed(r.Owner, r.Key)
+	if !ok {
+		return nil, status.Error(codes.Aborted, "the sandbox was removed meanwhile")
+	}
+	if err := awaitApplied(ctx, a, id, sb.Meta.UpdatedAt); err != nil {
+		return nil, err
+	}
+	network := r.Spec.Networks[0].Network
+	ifc, err := a.WaitInterface(ctx, id, network)
+	if err != nil {
+		return nil, status.Error(codes.Aborted, err.Error())
+	}
+	resp := &pb.AdoptSandboxResponse{Mtu: uint32(ifc.MTU)}
+	for _, gateway := range ifc.Via {
+		resp.Gateways = append(resp.Gateways, gateway.AsSlice())
+	}
+	resp.Sandbox, err = s.get(ctx, string(id))
+	for _, ep := range resp.GetSandbox().GetEndpoints() {
+		if ep.GetNetwork() == string(network) {
+			resp.Endpoint = ep
+		}
+	}
+	return resp, err
+}
+
+// notAdopted returns an error if ref is an adopted sandbox, because its engine controls it.
+func (s *localServer) notAdopted(ref string) error {
+	sb, err := s.d.local.Read().Sandbox(ref)
+	if err != nil || sb.Adoption == nil {
+		return nil // the command reports an unknown sandbox
+	}
+	return status.Errorf(codes.FailedPrecondition, "%s is a container of %q: use the commands of that engine",
+		sb.Spec.Name, sb.Adoption.Claims[0].Owner)
+}

@@ -1,0 +1,267 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/agent/sandbox"
+	"github.com/swarmnet/swarmnet/engine/docker"
+)
+
+const (
+	// dockerOwner owns the claims of Docker's containers. Their keys are the ids of Docker's endpoints.
+	dockerOwner = "docker"
+	// dockerLevel is the feature level from which managers list the attachable networks and rename sandboxes.
+	dockerLevel = 3
+	// dockerStartTimeout is the time that the engine has for making the namespace of a container that has joined.
+	dockerStartTimeout = 10 * time.Minute
+)
+
+// runDocker serves the host's Docker engine until ctx ends.
+func (d *daemon) runDocker(ctx context.Context) error {
+	if d.cfg.DockerSocket == dockerOff {
+		return nil
+	}
+	n := &dockerNode{localServer: &localServer{d: d}, ctx: ctx}
+	defer n.mounts.Wait()
+	err := docker.Run(ctx, docker.Config{
+		Socket: d.cfg.DockerSocket, PluginDir: docker.PluginDir, Node: n, Changed: d.assigned, Logger: d.log,
+	})
+	if err != nil {
+		d.log.Error("Docker's containers cannot use the cluster's networks", "err", err)
+	}
+	return nil
+}
+
+// noteAssigned tells Docker's driver that the cluster's networks may have changed.
+func (d *daemon) noteAssigned() {
+	select {
+	case d.assigned <- struct{}{}:
+	default:
+	}
+}
+
+// dockerNode implements docker.Node by adoption.
+type dockerNode struct {
+	*localServer
+	ctx    context.Context // ends with the daemon
+	mounts sync.WaitGroup
+	// leaving has the keys between Leave and Release, because a late Describe must not undo Leave.
+	leaving sync.Map
+}
+
+func (n *dockerNode) Networks() ([]swarmnet.Network, bool) {
+	m := n.d.current()
+	if m == nil {
+		return nil, true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.set.Cluster.Attachable, m.set.Cluster.FeatureLevel >= dockerLevel
+}
+
+// Reserve attaches a sandbox that does not exist. If no Join follows, the agent releases the endpoint as an orphan.
+func (n *dockerNode) Reserve(ctx context.Context, att swarmnet.NetworkAttachment) (swarmnet.Endpoint, error) {
+	if n.d.current() == nil {
+		return swarmnet.Endpoint{}, errors.New("this node is in no cluster")
+	}
+	a, err := n.d.awaitAgent(ctx)
+	if err != nil {
+		return swarmnet.Endpoint{}, err
+	}
+	id := swarmnet.TaskID(swarmnet.NewID())
+	for { // after a boot, the engine may start containers before the managers have a leader
+		got, err := a.Attach(ctx, id, swarmnet.ShortID(id), "", att, "")
+		if status.Code(err) != codes.Unavailable {
+			return got.Endpoint, err
+		}
+		select {
+		case <-ctx.Done():
+			return got.Endpoint, err
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+}
+
+func (n *dockerNode) Unreserve(ctx context.Context, ep swarmnet.Endpoint) {
+	if a, err := n.d.awaitAgent(ctx); err == nil {
+		n.detach(ctx, a, ep.Task, ep.Network)
+	}
+}
+
+// dockerLink returns the name of an endpoint's interface while it is on the host. NetworkManager and others ignore
+// names that begin with veth.
+func dockerLink(key string) string { return "veth" + swarmnet.DeriveID("docker", key)[:11] }
+
+func (n *dockerNode) Join(ctx context.Context, j docker.Join) (link string, gateways []netip.Addr, err error) {
+	r := local.AdoptRequest{Owner: dockerOwner, Key: j.Key, Netns: j.Netns, Moving: true, Resolver: true}
+	r.Spec.Networks = []swarmnet.NetworkAttachment{j.Attachment}
+	if err := r.Validate(); err != nil {
+		return "", nil, err
+	}
+	a, err := n.d.awaitAgent(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	defer n.d.adopting.lock(j.Netns)()
+	id := n.sandboxFor(ctx, j)
+	if err := n.claim(ctx, id, r); err != nil {
+		return "", nil, err
+	}
+	link = dockerLink(j.Key)
+	i, err := a.WaitInterface(ctx, id, j.Attachment.Network)
+	if err == nil {
+		err = n.d.namespaces().HandOver(ctx, string(id),
+			sandbox.Interface{Name: link, MAC: i.MAC, MTU: i.MTU, VNI: i.VNI, Isolated: i.Isolated})
+	}
+	switch {
+	case err != nil:
+	case n.d.namespaces().Abandoned(string(id), j.Netns): // older engines make the namespace after this call
+		n.mounts.Go(func() { n.mountLater(id, r) })
+	default:
+		_, err = n.completeAdoption(ctx, id, r)
+	}
+	if err != nil {
+		n.undoClaim(ctx, r)
+	}
+	return link, i.Via, err
+}
+
+// sandboxFor returns the id of a container's sandbox. A new sandbox takes over a matching reservation. Otherwise the
+// reservations are released: their addresses rest, so that only a request that names them gets them.
+func (n *dockerNode) sandboxFor(ctx context.Context, j docker.Join) (id swarmnet.TaskID) {
+	for _, sb := range n.d.local.Read().Sandboxes {
+		if sb.Adoption != nil && sb.Adoption.Netns == j.Netns && !sb.Removing {
+			id = sb.ID
+		}
+	}
+	if id == "" && len(j.Reserved) == 1 && j.Reserved[0].MAC == j.Attachment.MAC {
+		return j.Reserved[0].Task
+	}
+	for _, ep := range j.Reserved {
+		n.Unreserve(ctx, ep)
+	}
+	if id == "" {
+		id = swarmnet.TaskID(swarmnet.NewID())
+	}
+	return id
+}
+
+// mountLater mounts a container's namespace as soon as the engine has made it.
+func (n *dockerNode) mountLater(id swarmnet.TaskID, r local.AdoptRequest) {
+	ctx, cancel := context.WithTimeout(n.ctx, dockerStartTimeout)
+	defer cancel()
+	n.mounts.Go(func() {
+		defer cancel()
+		_ = n.await(ctx, id, func(sb local.Sandbox) bool { return sb.Removing }) // the start has failed
+	})
+	if errors.Is(sandbox.AwaitNamespace(ctx, r.Netns), context.Canceled) {
+		return
+	}
+	defer n.d.adopting.lock(r.Netns)()
+	if err := n.d.mount(id); err != nil {
+		n.d.log.Warn("a container of Docker gets no network", "sandbox", swarmnet.ShortID(id), "err", err)
+		n.undoClaim(n.ctx, r)
+	}
+}
+
+// change repeats the claim of an endpoint with other settings.
+func (n *dockerNode) change(ctx context.Context, key string, edit func(*local.AdoptRequest)) error {
+	return n.withClaim(dockerOwner, key, func(sb local.Sandbox, r local.AdoptRequest) error {
+		edit(&r)
+		if err := r.Validate(); err != nil {
+			return err
+		}
+		defer n.awaitFreed(ctx, sb)
+		return n.claim(ctx, sb.ID, r)
+	})
+}
+
+func (n *dockerNode) Publish(ctx context.Context, key string, ports []swarmnet.PortSpec) error {
+	if _, r, _ := n.d.local.Read().Claimed(dockerOwner, key); slices.Equal(r.Spec.Ports, ports) {
+		return nil
+	}
+	return n.change(ctx, key, func(r *local.AdoptRequest) { r.Spec.Ports = ports })
+}
+
+// Describe sets the names first, so that a wrong label does not cost them. The sandbox counts as started only after the
+// last step, when it is known whether it must listen on a service's ports.
+func (n *dockerNode) Describe(ctx context.Context, c docker.Container) (err error) {
+	labels := maps.Clone(c.Labels)
+	delete(labels, agent.LabelService)
+	for key, aliases := range c.Aliases {
+		err = errors.Join(err, n.change(ctx, key, func(r *local.AdoptRequest) {
+			r.Spec.Name, r.Spec.Task.Hostname, r.Spec.Task.Labels = c.Name, c.Hostname, labels
+			r.Spec.Networks[0].Aliases = aliases
+		}))
+	}
+	if c.Labels[agent.LabelService] != "" {
+		var refused error
+		for key := range c.Aliases { // one of its networks must be the service's
+			if refused = n.change(ctx, key, func(r *local.AdoptRequest) { r.Spec.Task.Labels = c.Labels }); refused == nil {
+				break
+			}
+		}
+		err = errors.Join(err, refused)
+	}
+	for key := range c.Aliases {
+		err = errors.Join(err, n.change(ctx, key, func(r *local.AdoptRequest) {
+			_, r.Moving = n.leaving.Load(key)
+		}))
+	}
+	return err
+}
+
+func (n *dockerNode) Drain(ctx context.Context, key string) {
+	if sb, r, ok := n.d.local.Read().Claimed(dockerOwner, key); ok {
+		n.drainClaim(ctx, sb, r)
+	}
+}
+
+func (n *dockerNode) Leave(ctx context.Context, key string) error {
+	n.leaving.Store(key, true)
+	n.Drain(ctx, key)
+	if err := n.change(ctx, key, func(r *local.AdoptRequest) { r.Moving = true }); err != nil {
+		return err
+	}
+	a, err := n.d.awaitAgent(ctx)
+	sb, _, ok := n.d.local.Read().Claimed(dockerOwner, key)
+	if err != nil || !ok || sb.Unmounted {
+		return err
+	}
+	return awaitApplied(ctx, a, sb.ID, sb.Meta.UpdatedAt)
+}
+
+func (n *dockerNode) Release(ctx context.Context, key string) error {
+	defer n.leaving.Delete(key)
+	err := n.withClaim(dockerOwner, key, func(sb local.Sandbox, r local.AdoptRequest) error {
+		return n.release(ctx, sb, r)
+	})
+	return errors.Join(err, n.d.namespaces().TakeBack(dockerLink(key)))
+}
+
+func (n *dockerNode) Endpoints() map[string]bool {
+	out := map[string]bool{}
+	for _, sb := range n.d.local.Read().Sandboxes {
+		if sb.Adoption == nil || sb.Removing {
+			continue
+		}
+		for _, c := range sb.Adoption.Claims {
+			if c.Owner == dockerOwner {
+				out[c.Key] = !c.Moving
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,143 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/local"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// engineDrainTimeout limits the wait for other nodes while an engine waits for the daemon.
+const engineDrainTimeout = 2 * time.Second
+
+func (s *localServer) ReleaseSandbox(ctx context.Context,
+	req *pb.ReleaseSandboxRequest) (*pb.ReleaseSandboxResponse, error) {
+	if req.GetOwner() == "" || req.GetKey() == "" {
+		return nil, badRequest(errors.New("a release needs the owner and the key of the adoption"))
+	}
+	err := s.withClaim(req.GetOwner(), req.GetKey(), func(sb local.Sandbox, r local.AdoptRequest) error {
+		s.drainClaim(ctx, sb, r)
+		return s.release(ctx, sb, r)
+	})
+	return &pb.ReleaseSandboxResponse{}, err
+}
+
+// withClaim calls f with a claim's namespace locked. If there is no such claim, it does nothing.
+func (s *localServer) withClaim(owner, key string, f func(local.Sandbox, local.AdoptRequest) error) error {
+	_, r, ok := s.d.local.Read().Claimed(owner, key)
+	if !ok {
+		return nil
+	}
+	defer s.d.adopting.lock(r.Netns)()
+	sb, r, ok := s.d.local.Read().Claimed(owner, key)
+	if !ok {
+		return nil
+	}
+	return f(sb, r)
+}
+
+// drainClaim drains a sandbox if the claim's endpoint belongs to a service.
+func (s *localServer) drainClaim(ctx context.Context, sb local.Sandbox, r local.AdoptRequest) {
+	ctx, cancel := context.WithTimeout(ctx, engineDrainTimeout)
+	defer cancel()
+	a, err := s.d.awaitAgent(ctx)
+	if err != nil || sb.Draining {
+		return
+	}
+	set := a.Assigned()
+	if set.Services[set.Tasks[sb.ID].Member].On(r.Spec.Networks[0].Network) {
+		a.Drain(ctx, sb.ID)
+	}
+}
+
+// release removes a claim, and returns when its interface is gone. The caller has locked the namespace.
+func (s *localServer) release(ctx context.Context, sb local.Sandbox, r local.AdoptRequest) error {
+	env, a, err := s.d.env(ctx)
+	if err != nil {
+		return err
+	}
+	st, err := s.d.local.Step(func(st local.State) (local.State, error) { return st.Release(r.Owner, r.Key, env) })
+	if err != nil {
+		return refusal(err)
+	}
+	defer s.awaitFreed(ctx, sb)
+	if st.Sandboxes[sb.ID].Removing {
+		return s.awaitRemoved(ctx, sb.ID)
+	}
+	if !sb.Unmounted {
+		err = awaitApplied(ctx, a, sb.ID, env.Now)
+	}
+	network := r.Spec.Networks[0].Network
+	if _, own := st.Networks[network]; !own {
+		s.detach(ctx, a, sb.ID, network)
+	}
+	return err
+}
+
+// awaitRemoved waits until the agent has removed a sandbox. The agent also asks the managers to free the addresses. An
+// engine must be able to stop containers without them, so the wait is short, and the removal goes on afterwards.
+func (s *localServer) awaitRemoved(ctx context.Context, id swarmnet.TaskID) error {
+	short, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	_ = s.await(short, id, func(local.Sandbox) bool { return false })
+	return ctx.Err()
+}
+
+// undoClaim releases a new claim that could not be applied. The caller has locked the namespace.
+func (s *localServer) undoClaim(ctx context.Context, r local.AdoptRequest) {
+	sb, r, ok := s.d.local.Read().Claimed(r.Owner, r.Key)
+	if !ok {
+		return
+	}
+	if err := s.release(context.WithoutCancel(ctx), sb, r); err != nil {
+		s.d.log.Warn("a failed adoption has left an endpoint", "sandbox", sb.Spec.Name, "err", err)
+	}
+}
+
+// removeAbandoned removes the sandboxes of namespaces that have ended without a release. Their successors may need
+// their names, addresses and ports.
+func (s *localServer) removeAbandoned(ctx context.Context) error {
+	for id, sb := range s.d.local.Read().Sandboxes {
+		if sb.Adoption == nil || sb.Unmounted || sb.Removing || !s.d.namespaces().Abandoned(string(id), sb.Adoption.Netns) {
+			continue
+		}
+		if err := errors.Join(s.d.startRemoval(id), s.awaitRemoved(ctx, id)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *daemon) startRemoval(id swarmnet.TaskID) error {
+	_, err := d.local.Step(func(st local.State) (_ local.State, err error) {
+		if _, there := st.Sandboxes[id]; there {
+			st, _, err = st.RemoveSandbox(string(id), true)
+		}
+		return st, err
+	})
+	return err
+}
+
+// resumeAdopted runs at the daemon's start. It removes the adopted sandboxes that have ended meanwhile or belong to an
+// earlier boot, and completes interrupted adoptions.
+func (d *daemon) resumeAdopted() error {
+	for id, sb := range d.local.Read().Sandboxes {
+		if sb.Adoption == nil {
+			continue
+		}
+		mounted, _ := d.namespaces().There(string(id))
+		// After a boot, a path like /proc/PID/ns/net may lead to another namespace. Docker's paths are never reused.
+		sameBoot := mounted || agent.Recorded(d.cfg.RunDir, id) || sb.Unmounted && sb.Adoption.Moving()
+		if sameBoot && !d.namespaces().Abandoned(string(id), sb.Adoption.Netns) && d.mount(id) == nil {
+			continue
+		}
+		if err := d.startRemoval(id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
