@@ -31,7 +31,8 @@ func (r *runner) notListening(want desired.Task, w executor.Status) bool {
 	}
 	age, limit := time.Since(w.StartedAt), listenTimeout
 	listens := func(p swarmnet.PortSpec) bool { return listensOnAll(w.PID, []swarmnet.PortSpec{p}) }
-	if age >= limit && want.Spec.Container != nil && !slices.ContainsFunc(want.Expected, listens) {
+	balanced := !want.Standalone() || want.Member != "" // otherwise no other task could take its connections
+	if age >= limit && want.Spec.Container != nil && balanced && !slices.ContainsFunc(want.Expected, listens) {
 		limit = containerTimeout
 	}
 	if age >= limit || listensOnAll(w.PID, want.Expected) {
