@@ -48,7 +48,7 @@ func (b build) pack(w io.Writer, format string, packager nfpm.Packager) error {
 		*script = filepath.Join(dir, *script)
 	}
 	for _, c := range info.Contents {
-		if c.Source != "" {
+		if c.Source != "" && c.Type != "symlink" { // the source of a link is a path on the host
 			c.Source = filepath.Join(dir, c.Source)
 		}
 	}
