@@ -24,7 +24,7 @@ HISTORY   := $(shell git cat-file -e '$(FIRST)^{commit}' 2>/dev/null && echo yes
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
-.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules bench verify proto fmt clean
+.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules captures bench verify proto fmt clean
 all: build
 
 build:
@@ -116,6 +116,10 @@ flood: build
 # Cut and heal, in full: twenty random schedules on the lab, each with a node cut off for 30 s. SWARMNET_SEED=n begins with another one.
 schedules: build
 	SWARMNET_SCHEDULES=20 SWARMNET_CUT=30 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run CutAndHeal ./e2e
+
+# Encrypted networks fail closed, in full: a capture on the lab's switch during 200 random schedules. SEED=n gives others.
+captures: build $(if $(HISTORY),$(OLD))
+	SWARMNET_SCHEDULES=200 SWARMNET_SEED=$(SEED) $(E2E) -timeout 3h -v -run EncryptionFailsClosed ./e2e
 
 bench: build $(BIN)/nsexec $(ETCD) $(if $(HISTORY),$(OLD))
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(if $(HISTORY),$(OLD)) $(GO) run ./bench

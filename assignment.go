@@ -1,6 +1,9 @@
 package swarmnet
 
-import "time"
+import (
+	"net/netip"
+	"time"
+)
 
 // AssignmentSet has all data of the cluster that one node needs, at one revision: its tasks, their networks, and the
 // data for the routing mesh. It is complete, so the node removes everything that is not in it.
@@ -37,6 +40,10 @@ type ClusterView struct {
 	AddressRest time.Duration
 	// Attachable are all attachable networks, with only the fields that container engines need.
 	Attachable []Network
+	// Encryption has its defaults filled in. It is zero while the cluster has no encrypted network.
+	Encryption Encryption
+	// EncryptedSubnets are the subnets of all encrypted networks, including those that the node is not on.
+	EncryptedSubnets []netip.Prefix
 }
 
 // PeerEndpoint is an endpoint with the data of its task that other nodes need.

@@ -23,6 +23,7 @@ type ClusterSpec struct {
 	AddressRest time.Duration
 	// TaskHistory is the number of ended tasks that are kept for each slot.
 	TaskHistory uint32
+	Encryption  Encryption
 }
 
 // DefaultClusterSpec returns the default settings of `cluster init`.

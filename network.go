@@ -87,6 +87,7 @@ type NetworkSpec struct {
 	Ingress    bool // carries the routing mesh
 	IPv6       bool // has an IPv6 subnet, too
 	IPAM       []IPAMConfig
+	Encrypted  bool // by WireGuard, between nodes
 }
 
 // IPAMConfig requests one subnet. A zero Subnet stands for any free one in the cluster's pools.
@@ -108,6 +109,8 @@ type Network struct {
 	// created. For a cni network, it is the JSON list of plugins, and there are no Subnets. It is empty for other
 	// drivers.
 	Conf string
+	// Encrypted is set if Spec.Encrypted or the cluster's Encryption.All is.
+	Encrypted bool
 }
 
 // Subnet is a subnet that is assigned to a network.
@@ -145,6 +148,9 @@ func (n Network) String() string {
 	s := fmt.Sprintf("network %s driver=%s", n.Spec.Name, n.Spec.Driver)
 	if n.VNI != 0 {
 		s += " vni=" + n.VNI.String()
+	}
+	if n.Encrypted {
+		s += " encrypted"
 	}
 	for _, sub := range n.Subnets {
 		s += " subnet=" + sub.Prefix.String()

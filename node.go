@@ -69,6 +69,9 @@ type NodeDescription struct {
 	Controllers []string
 	// Containerd is the version of containerd. If it is empty, none answers, and the node cannot run images.
 	Containerd string
+	// WireGuard is "kernel" or "wireguard-go". It and the key are empty if the node cannot encrypt.
+	WireGuard       string
+	WireGuardPubKey []byte
 }
 
 // VXLANOverhead returns the octets that VXLAN adds to a packet: 50 over IPv4 and 70 over IPv6. These are the outer IP,

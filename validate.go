@@ -72,6 +72,11 @@ func (s ClusterSpec) Validate() error {
 			}
 		}
 	}
+	if s.Encryption != (Encryption{}) {
+		if err := s.Encryption.Validate(s.DataPathPort); err != nil {
+			return err
+		}
+	}
 	if s.DataPathPort < 1024 {
 		return fmt.Errorf("data path port %d is not possible: a port from 1024 to 65535 is wanted", s.DataPathPort)
 	}

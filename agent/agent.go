@@ -30,6 +30,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/pulse"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
 
 // resyncEvery is the interval at which the applied state is compared with the kernel. So changes without a kernel event
@@ -70,6 +71,7 @@ type Agent struct {
 	planner                 desired.Planner        // used only by plan
 	departures              ingress.Departures     // used only by plan
 	withoutBridge           int                    // used only by plan: tasks without an address on the bridge network
+	keyErr                  error                  // used only by plan: why the WireGuard key is not saved
 	pruning                 atomic.Bool
 	mtu                     int          // of the underlay, as last read by plan; 0: not read yet
 	pathMTU                 atomic.Int64 // the largest packet that reaches every other node; 0: unknown
@@ -259,6 +261,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	}
 	if look && a.inCluster() {
 		a.followRoutes()
+		a.rotateKey(r)
 	}
 	a.bridgeTasks(r)
 	own, due := a.own()
@@ -288,7 +291,8 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		a.pruneAttachments(ctx, tasks)
 		a.releaseOrphans(ctx, tasks, r.Set)
 	}
-	if vnis := a.vnis.Load(); vnis == nil || want.Mesh.VNI != 0 && !(*vnis)[want.Mesh.VNI] {
+	vnis := a.vnis.Load()
+	if vnis == nil || want.Mesh.VNI != 0 && !(*vnis)[want.Mesh.VNI] || want.Mesh.Twin && !(*vnis)[overlay.TwinVNI] {
 		return due // the mesh needs the ingress network in the fabric
 	}
 	a.setShadowed(ingress.Shadowed(set, want.Mesh))
@@ -459,6 +463,9 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 	var host unix.Sysinfo_t
 	if unix.Sysinfo(&host) == nil {
 		d.Resources.MemoryBytes = uint64(host.Totalram) * uint64(host.Unit)
+	}
+	if a.parts.tunnelKeys != nil && wireguard.Implementation() != "" {
+		d.WireGuard, d.WireGuardPubKey = wireguard.Implementation(), a.parts.tunnelKeys.reported()
 	}
 	a.readRoutes()
 	d.Routes = a.routes.tell(time.Now())

@@ -28,7 +28,7 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (*grpc.ClientConn, error)
 	// Managers are the addresses for the first connection, HOST:PORT.
 	Managers []string
-	// DataDir holds the files that must survive a reboot: the last assignments and the gossip's signing key.
+	// DataDir holds the files that must survive a reboot: the last assignments and the keys of gossip and WireGuard.
 	DataDir string
 	// CNIDir holds the records of CNI attachments of the node's own sandboxes. They must survive a reboot, and also the
 	// node's membership in a cluster.
@@ -84,6 +84,8 @@ func (c Config) withDefaults() Config {
 func (c Config) assignmentsFile() string { return filepath.Join(c.DataDir, "assignments") }
 func (c Config) gossipKeyFile() string   { return filepath.Join(c.DataDir, "gossip.key") }
 func (c Config) endedDir() string        { return filepath.Join(c.RunDir, "ended") }
+func (c Config) tunnelKeyFile() string   { return filepath.Join(c.DataDir, "wireguard.key") }
+func (c Config) cryptFile() string       { return filepath.Join(c.netnsDir(), kernel.CryptName) }
 func (c Config) tasksDir() string        { return filepath.Join(c.RunDir, "tasks") }
 func (c Config) netnsDir() string        { return filepath.Join(c.RunDir, "netns") }
 func (c Config) sysctlFile() string      { return filepath.Join(c.RunDir, "sysctls.json") }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -83,6 +84,9 @@ func (a *Agent) reportFailures() {
 		now = append(now, swarmnet.PartFailure{Part: swarmnet.PartManager, Why: oneLine(*err)})
 	}
 	add(swarmnet.PartNetworks, a.fabric.Status())
+	if a.parts.tunnelErr != nil {
+		add(swarmnet.PartEncryption, reconcile.Status{Err: errors.Join(a.parts.tunnelErr(), a.keyErr)})
+	}
 	add(swarmnet.PartPorts, a.mesh.Status())
 	add(swarmnet.PartFirewall, a.firewall.Status())
 	for _, n := range a.runners.Networks() {

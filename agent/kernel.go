@@ -21,18 +21,23 @@ import (
 // newParts makes the real parts, all but the executor.
 func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 	var gossip gossiper = noGossip{}
+	var keys *tunnelKeys
 	if cfg.Dial != nil {
+		var err error
+		if keys, err = loadTunnelKeys(cfg.tunnelKeyFile()); err != nil {
+			return parts{}, err
+		}
 		m, err := member.New(member.Config{NodeID: cfg.NodeID, Name: cfg.Hostname, BindAddr: cfg.GossipAddr, Key: key, Logger: cfg.Logger})
 		if err != nil {
 			return parts{}, err
 		}
 		gossip = m
 	}
-	watch := &kernelwatch.Kernel{Fabric: cfg.fabricFile(), Logger: cfg.Logger}
+	watch := &kernelwatch.Kernel{Fabric: cfg.fabricFile(), Crypt: cfg.cryptFile(), Logger: cfg.Logger}
 	dirty, clocks := newDirtyFlags(watch), &nft.Clocks{}
 	fabric := okernel.New(okernel.Config{
 		NetnsDir: cfg.netnsDir(), SysctlRecord: cfg.sysctlFile(), Dirty: dirty.fabric.Take, Clocks: clocks,
-		Logger: cfg.Logger,
+		PrivateKey: keys.private, Logger: cfg.Logger,
 	})
 	boxes := sandbox.New(sandbox.Config{NetnsDir: cfg.netnsDir(), FabricNS: fabric.Path(), Logger: cfg.Logger})
 	watch.Sandboxes = boxes
@@ -47,9 +52,11 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 		resolver:  newResolver(cfg, boxes.Path),
 		watcher:   watch,
 		dirty:     dirty,
-		paths:     kernelPaths{fabric.Path()},
+		paths:     kernelPaths{fabric.Path(), cfg.cryptFile()},
 		sweep:     sweepHost,
 		firewall:  keeper.Ensure,
+
+		tunnelKeys: keys, tunnelErr: fabric.TunnelError,
 	}, nil
 }
 

@@ -31,6 +31,9 @@ type parts struct {
 	paths     paths
 	sweep     func() error                // removes our leftovers on an idle node; nil: there are none
 	firewall  func(context.Context) error // adds our accept rule to other firewalls of the host; nil: changes none
+
+	tunnelKeys *tunnelKeys  // nil outside a cluster
+	tunnelErr  func() error // why the tunnel is not applied; nil: there never is one
 }
 
 // dirtyFlags are set if the fabric or the mesh may have changed in the kernel.

@@ -31,6 +31,8 @@ type pathNet struct {
 	self pathmtu.Peer
 	port uint16       // UDP port of VXLAN
 	vni  swarmnet.VNI // VNI of the ingress network
+	// encrypted is set if the ingress network is. Probes then pass the tunnel.
+	encrypted bool
 }
 
 // pathNetOf returns the parameters. ok is false if the node has no address on the ingress network yet.
@@ -41,7 +43,7 @@ func pathNetOf(set swarmnet.AssignmentSet) (n pathNet, ok bool) {
 	n.port = set.Cluster.DataPathPort
 	for _, network := range set.Networks {
 		if network.Spec.Ingress {
-			n.vni = network.VNI
+			n.vni, n.encrypted = network.VNI, network.Encrypted
 		}
 	}
 	return n, n.vni != 0
@@ -142,10 +144,18 @@ func (a *Agent) ownMTU(device int) int {
 }
 
 // kernelPaths measures the paths of the real kernel.
-type kernelPaths struct{ fabric string }
+type kernelPaths struct{ fabric, crypt string }
+
+func (k kernelPaths) prober(net pathNet) pathkernel.Prober {
+	p := pathkernel.Prober{Fabric: k.fabric, Self: net.self, Port: net.port, VNI: net.vni}
+	if net.encrypted {
+		p.Crypt = k.crypt
+	}
+	return p
+}
 
 func (k kernelPaths) Search(ctx context.Context, net pathNet, to pathmtu.Peer, last int) (int, error) {
-	_, size, err := pathkernel.Prober{Fabric: k.fabric, Self: net.self, Port: net.port, VNI: net.vni}.Search(ctx, to, last)
+	_, size, err := k.prober(net).Search(ctx, to, last)
 	return size, err
 }
 
@@ -155,7 +165,7 @@ func (k kernelPaths) Echo(ctx context.Context, set swarmnet.AssignmentSet, to sw
 	peer, has := pathmtu.PeerOf(to)
 	switch {
 	case ok && has:
-		return pathkernel.Prober{Fabric: k.fabric, Self: net.self, Port: net.port, VNI: net.vni}.Echo(ctx, peer)
+		return k.prober(net).Echo(ctx, peer)
 	case peer.VTEP.IsValid():
 		return pathkernel.Ping(ctx, "", peer.VTEP)
 	}

@@ -23,7 +23,7 @@ func sweepHost() error {
 		return err
 	}
 	defer c.Close()
-	for _, name := range []string{okernel.HostTable, kernel.HostTable} {
+	for _, name := range []string{okernel.HostTable, okernel.EncryptedTable, kernel.HostTable} {
 		t, err := c.Observe(nft.INet, name)
 		if err == nil && t != nil {
 			err = c.Remove(nft.INet, name)

@@ -45,7 +45,7 @@ func bridgeStream(ctx context.Context, l *lab, out io.Writer) error {
 	for run := range streamRuns {
 		for k := range pairs {
 			i := (k + run) % 2
-			r, err := l.transfer(ctx, [2]string{"n1", "n1"}, pairs[i])
+			r, err := l.transfer(ctx, [2]string{"n1", "n1"}, pairs[i], streamBytes)
 			if err != nil {
 				return err
 			}

@@ -19,6 +19,7 @@ type scenario struct {
 
 var scenarios = []scenario{
 	{"overlay", "a TCP stream between sandboxes on two nodes, against a hand-made VXLAN pair", overlayStream},
+	{"encrypted", "a TCP stream on an encrypted network, against hand-made WireGuard tunnels", encryptedStream},
 	{"bridge", "a TCP stream between two sandboxes on one bridge, against a hand-made pair", bridgeStream},
 	{"dns", "queries for a local name: how many, how long, and beside a storm of another sandbox", resolverLoad},
 	{"create", "from `service create` returning to the last node's port answering", createLatency},
@@ -36,7 +37,7 @@ var scenarios = []scenario{
 }
 
 // withoutLab lists the scenarios that do not use the common lab.
-var withoutLab = []string{"containers", "mesh", "idle", "programming", "still", "path", "endpoints"}
+var withoutLab = []string{"encrypted", "containers", "mesh", "idle", "programming", "still", "path", "endpoints"}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

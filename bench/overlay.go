@@ -43,7 +43,7 @@ func overlayStream(ctx context.Context, l *lab, out io.Writer) error {
 	var rate, cpu [2]sample
 	for range streamRuns {
 		for i, pair := range [][2]string{boxes, hands} {
-			r, err := l.transfer(ctx, [2]string{"n1", "n2"}, pair)
+			r, err := l.transfer(ctx, [2]string{"n1", "n2"}, pair, streamBytes)
 			if err != nil {
 				return err
 			}
@@ -60,10 +60,10 @@ func overlayStream(ctx context.Context, l *lab, out io.Writer) error {
 }
 
 // transfer sends data from the first namespace to the second, each on its node.
-func (l *lab) transfer(ctx context.Context, nodes, pair [2]string) (streamResult, error) {
+func (l *lab) transfer(ctx context.Context, nodes, pair [2]string, size int) (streamResult, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	server := l.command(ctx, nodes[0], "serve", "-netns", pair[0], "-bytes", strconv.Itoa(streamBytes))
+	server := l.command(ctx, nodes[0], "serve", "-netns", pair[0], "-bytes", strconv.Itoa(size))
 	server.WaitDelay = 5 * time.Second
 	stdout, err := server.StdoutPipe()
 	if err != nil {
@@ -86,8 +86,8 @@ func (l *lab) transfer(ctx context.Context, nodes, pair [2]string) (streamResult
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
 		return streamResult{}, err
 	}
-	if r.Bytes != streamBytes {
-		return r, fmt.Errorf("%d bytes arrived instead of %d", r.Bytes, streamBytes)
+	if r.Bytes != int64(size) {
+		return r, fmt.Errorf("%d bytes arrived instead of %d", r.Bytes, size)
 	}
 	return r, nil
 }

@@ -37,6 +37,9 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"publish": publish,
 	"carry":   takePath,
 	"passes":  stayStill,
+
+	"tunnel":    handTunnel,
+	"wireguard": serveTunnel,
 }
 
 // serveStream sends BYTES zeros to each client, in the namespace at -netns.

@@ -277,6 +277,7 @@ func (a *app) joinTokenCmd() *cobra.Command {
 
 func (a *app) clusterUpdateCmd() *cobra.Command {
 	var f clusterFlags
+	var encryption encryptionFlags
 	cmd := &cobra.Command{Use: "update", Short: "Change the cluster's settings", Args: exactly(), RunE: func(cmd *cobra.Command, _ []string) error {
 		control, err := a.control(cmd.Context())
 		if err != nil {
@@ -294,6 +295,14 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 		if err := f.apply(cmd, &c.Spec); err != nil {
 			return err
 		}
+		if err := encryption.apply(cmd, &c.Spec.Encryption); err != nil {
+			return err
+		}
+		if c.Spec.Encryption != (swarmnet.Encryption{}) {
+			if err := checkClusterLevel(cmd.Context(), control, encryptionLevel); err != nil {
+				return err
+			}
+		}
 		spec := wire.ClusterSpecToProto(c.Spec)
 		if _, err := control.UpdateCluster(cmd.Context(), &pb.UpdateClusterRequest{Spec: spec, Version: c.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)}); err != nil {
 			return err
@@ -302,6 +311,7 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 		return nil
 	}}
 	f.add(cmd)
+	encryption.add(cmd)
 	return cmd
 }
 

@@ -66,6 +66,9 @@ docker's names of options.`,
 			if s.Ingress && s.Driver != swarmnet.DriverOverlay {
 				return usagef("--ingress goes with -d overlay: the routing mesh is the cluster's")
 			}
+			if s.Encrypted && s.Driver != swarmnet.DriverOverlay {
+				return usagef("--encrypted goes with -d overlay: only traffic between nodes is encrypted")
+			}
 			id, err := a.createNetwork(cmd.Context(), s)
 			if err != nil {
 				return err
@@ -77,6 +80,7 @@ docker's names of options.`,
 	f.StringVarP(&s.Driver, "driver", "d", swarmnet.DriverBridge, strings.Join(driver.Makeable(), ", "))
 	f.BoolVar(&s.Internal, "internal", false, "without access to other networks")
 	f.BoolVar(&s.Attachable, "attachable", false, "overlay: sandboxes that belong to no service may join")
+	f.BoolVar(&s.Encrypted, "encrypted", false, "overlay: encrypt the traffic between nodes with WireGuard")
 	f.BoolVar(&s.Ingress, "ingress", false, "overlay: use this network for ports in ingress mode")
 	f.BoolVar(&ipv4, "ipv4", true, "add an IPv4 subnet; =false is refused")
 	f.BoolVar(&s.IPv6, "ipv6", false, "add an IPv6 subnet: that of --subnet, or one of unique local addresses")
@@ -119,7 +123,13 @@ func (a *app) createNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id str
 	if err != nil {
 		return "", err
 	}
-	n, err := control.CreateNetwork(ctx, req)
+	if s.Encrypted {
+		err = checkClusterLevel(ctx, control, encryptionLevel)
+	}
+	var n *pb.Network
+	if err == nil {
+		n, err = control.CreateNetwork(ctx, req)
+	}
 	if err != nil && a.inNoCluster(ctx, err) {
 		return "", fmt.Errorf("an overlay network is a cluster's, and this node is in none: make one with `swarmnet cluster init`, or become a member with `swarmnet cluster join`")
 	}

@@ -287,6 +287,7 @@ func clusterSpec(s swarmnet.ClusterSpec) swarmnet.ClusterSpec {
 	if s.AddressRest != 0 {
 		d.AddressRest = s.AddressRest
 	}
+	d.Encryption = s.Encryption
 	if s.TaskHistory != 0 {
 		d.TaskHistory = s.TaskHistory
 	}

@@ -162,7 +162,7 @@ func addHostFacts(f *doctor.Facts, cfg Config, rec record, sight look.Config) {
 	if f.Member && sight.Self.Spec.Role != swarmnet.RoleManager {
 		api = ""
 	}
-	f.Ports = nodePorts(sight.Port, at.Port(), api)
+	f.Ports = nodePorts(sight, at.Port(), api)
 }
 
 // hasUnit reports whether systemd runs and has a unit for the daemon.
@@ -174,11 +174,14 @@ func hasUnit() bool {
 }
 
 // nodePorts returns the ports on which other nodes reach this one. api is the address of its manager, or empty.
-func nodePorts(vxlan, gossip uint16, api string) []firewall.Port {
+func nodePorts(sight look.Config, gossip uint16, api string) []firewall.Port {
 	out := []firewall.Port{
-		{Number: vxlan, Protocol: "udp", For: doctor.ForVXLAN},
+		{Number: sight.Port, Protocol: "udp", For: doctor.ForVXLAN},
 		{Number: gossip, Protocol: "tcp", For: doctor.ForGossip},
 		{Number: gossip, Protocol: "udp", For: doctor.ForGossip},
+	}
+	if port := sight.Encryption.Port; port != 0 {
+		out = append(out, firewall.Port{Number: port, Protocol: "udp", For: doctor.ForWireGuard})
 	}
 	if _, port, err := splitHostPort(api, 0); err == nil && port != 0 {
 		out = append(out, firewall.Port{Number: port, Protocol: "tcp", For: doctor.ForAPI})
@@ -235,10 +238,10 @@ func addClusterData(c *look.Config, set swarmnet.AssignmentSet) {
 	if len(set.Cluster.Managers) > 0 {
 		c.Managers = set.Cluster.Managers
 	}
-	c.Self = set.Nodes[set.Self]
+	c.Self, c.Encryption = set.Nodes[set.Self], set.Cluster.Encryption
 	for _, n := range set.Networks {
 		if n.Spec.Ingress {
-			c.Ingress = n.VNI
+			c.Ingress, c.IngressEncrypted = n.VNI, n.Encrypted
 		}
 		c.IPv6 = c.IPv6 || n.Spec.IPv6
 	}

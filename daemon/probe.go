@@ -65,7 +65,7 @@ func (d *daemon) answerProbe(ctx context.Context, m *pb.ProbeRequest) (*pb.Probe
 	sight := look.Config{NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: self.VTEP, PingGossip: a.PingGossip}
 	addClusterData(&sight, set)
 	req := look.Request{Published: uint16(m.GetPublished())}
-	for _, own := range nodePorts(sight.Port, self.GossipAddr.Port(), self.APIAddr) {
+	for _, own := range nodePorts(sight, self.GossipAddr.Port(), self.APIAddr) {
 		if slices.ContainsFunc(m.GetSilent(), func(p *pb.ProbedPort) bool { return probeFromProto(p).Port == own }) {
 			req.Silent = append(req.Silent, own)
 		}

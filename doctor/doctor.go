@@ -67,8 +67,9 @@ type Facts struct {
 	// FirewallOff is set if the daemon does not change the host's firewall.
 	FirewallOff bool
 	// Ports are the ports on which other nodes reach this one.
-	Ports []firewall.Port
-	VXLAN Port
+	Ports      []firewall.Port
+	VXLAN      Port
+	Encryption Encryption
 	// Balancer is the load balancer of this node, and BalancerWhy the reason for that choice. If the daemon does not
 	// run, they describe the choice that it would make. Empty means unknown.
 	Balancer, BalancerWhy string
@@ -169,7 +170,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, managers, nodes, pathMTU,
+		subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, managers, encryption, nodes, pathMTU,
 		ambiguousNames, sparedPorts, leftovers,
 	} {
 		out = append(out, check(f)...)

@@ -13,6 +13,7 @@ import (
 // These are the uses of ports.
 const (
 	ForVXLAN     = "VXLAN"
+	ForWireGuard = "WireGuard"
 	ForGossip    = "gossip"
 	ForAPI       = "the cluster's API"
 	ForPublished = "published"

@@ -71,6 +71,7 @@ var all = []Driver{
 		Name: swarmnet.DriverOverlay, Summary: "a virtual switch across the cluster", Cluster: true,
 		Options: []Option{
 			{Name: swarmnet.OptionVNI, Help: "VXLAN identifier (default: chosen)"},
+			{Name: swarmnet.OptionEncrypted, Help: "the same as --encrypted; needs no value"},
 			mtu,
 		},
 	},

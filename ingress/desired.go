@@ -15,6 +15,8 @@ type Mesh struct {
 	Node uint16
 	// VNI of the ingress network, or 0 if there is none.
 	VNI swarmnet.VNI
+	// Twin is set if the ingress network has an encrypted twin.
+	Twin bool
 	// Peers are all other nodes on the ingress network, ordered by index.
 	Peers []Peer
 	// Ports are the published ports of this node, ordered by protocol, port and host address.
@@ -128,6 +130,8 @@ type Task struct {
 	// cut off only for a moment, a stopping task may finish its work, and a sandbox still replies from the address
 	// that the client used.
 	Lost bool
+	// Twin is set if the task is reached over the encrypted twin of the ingress network, or not at all.
+	Twin bool
 }
 
 // VIPs is the desired state of all virtual addresses in one sandbox.

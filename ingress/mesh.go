@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // ComputeMesh returns the published ports of the node set.Self. A port in ingress mode exists on every node, even
@@ -21,7 +22,7 @@ func ComputeMesh(set swarmnet.AssignmentSet, view gossip.View) Mesh {
 	m := Mesh{Node: set.Nodes[set.Self].Index}
 	if n, ok := set.IngressNetwork(); ok {
 		b.carried = carriedBy(n)
-		m.VNI = n.VNI
+		m.VNI, m.Twin = n.VNI, overlay.HasTunnel(set)
 		m.Peers = peers(set)
 	}
 	b.current, b.former = targets(set)
@@ -152,16 +153,23 @@ func (b *meshBuilder) addTasks(current, former []swarmnet.PeerEndpoint) {
 			if t, ok := b.tasks[a.Addr()]; ok && t.Node <= n.Index { // an address has only one endpoint; if not, the result is still the same on every node
 				continue
 			}
-			b.tasks[a.Addr()] = Task{Addr: a.Addr(), Node: n.Index, Lost: lost(b.set, b.view, ep)}
+			b.tasks[a.Addr()] = Task{Addr: a.Addr(), Node: n.Index, Lost: lost(b.set, b.view, ep), Twin: b.byTwin(ep)}
 		}
 	}
 	for _, ep := range former {
 		for _, a := range ep.Addrs {
 			if _, ok := b.tasks[a.Addr()]; !ok {
-				b.tasks[a.Addr()] = Task{Addr: a.Addr(), Node: b.set.Nodes[ep.Node].Index, Lost: true}
+				b.tasks[a.Addr()] = Task{Addr: a.Addr(), Node: b.set.Nodes[ep.Node].Index, Lost: true, Twin: b.byTwin(ep)}
 			}
 		}
 	}
+}
+
+// byTwin reports whether an endpoint is reached over the twin. A network that only Encryption.All encrypts does not
+// need it, because the ingress network is then encrypted, too.
+func (b *meshBuilder) byTwin(ep swarmnet.PeerEndpoint) bool {
+	spec := b.set.Networks[ep.Network].Spec
+	return spec.Encrypted && !spec.Ingress
 }
 
 // result returns the ports with their backends, and the tasks. Both are ordered.

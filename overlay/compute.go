@@ -40,7 +40,10 @@ const (
 func Compute(set swarmnet.AssignmentSet, underlayMTU, pathMTU int) Desired {
 	self := set.Nodes[set.Self]
 	d := Desired{VTEP: self.Description.VTEP, Port: set.Cluster.DataPathPort}
-	mtu := leastMTU(set, underlayMTU, pathMTU) - swarmnet.VXLANOverhead(d.VTEP)
+	d.Members, d.Tunnel = members(set), computeTunnel(set, underlayMTU)
+	d.EncryptedSubnets = set.Cluster.EncryptedSubnets
+	least := leastMTU(set, underlayMTU, pathMTU)
+	mtu, encryptedMTU := least-swarmnet.VXLANOverhead(d.VTEP), swarmnet.EncryptedMTU(d.VTEP, least)
 	byNetwork := map[swarmnet.NetworkID][]swarmnet.PeerEndpoint{}
 	here := map[swarmnet.NetworkID]bool{}
 	for _, ep := range set.Endpoints {
@@ -52,8 +55,14 @@ func Compute(set swarmnet.AssignmentSet, underlayMTU, pathMTU int) Desired {
 	}
 	for _, n := range set.Networks {
 		onIngress := n.Spec.Ingress && len(self.Ingress) > 0
+		if onIngress && d.Tunnel != nil {
+			d.Networks = append(d.Networks, computeTwin(set, n, encryptedMTU))
+		}
 		switch {
 		case !n.Allocated() || !here[n.ID] && !onIngress:
+		case n.Encrypted && d.Tunnel == nil:
+		case n.Encrypted:
+			d.Networks = append(d.Networks, computeNetwork(set, n, byNetwork[n.ID], encryptedMTU))
 		case n.Spec.Driver == swarmnet.DriverBridge && n.VNI.Local():
 			d.Networks = append(d.Networks, computeLocal(set, n, byNetwork[n.ID], underlayMTU))
 		case n.Spec.Driver == swarmnet.DriverOverlay && !n.VNI.Local() && d.VTEP.IsValid():
@@ -62,6 +71,18 @@ func Compute(set swarmnet.AssignmentSet, underlayMTU, pathMTU int) Desired {
 	}
 	slices.SortFunc(d.Networks, func(a, b Network) int { return cmp.Compare(a.VNI, b.VNI) })
 	return d
+}
+
+// members returns the VTEPs of the nodes that can send to this one, including its own.
+func members(set swarmnet.AssignmentSet) (out []netip.Addr) {
+	self := set.Nodes[set.Self]
+	for _, n := range set.Nodes {
+		if reachable(self, n) && self.Description.VTEP.IsValid() {
+			out = append(out, n.Description.VTEP.Unmap())
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return out
 }
 
 // leastMTU returns the smallest MTU of all nodes, considering their underlay devices and the path MTUs that they have
@@ -86,12 +107,13 @@ func leastMTU(set swarmnet.AssignmentSet, own, path int) int {
 
 func computeNetwork(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmnet.PeerEndpoint, mtu int) Network {
 	out := Network{ID: n.ID, VNI: n.VNI, MTU: lowered(n, mtu), Ingress: n.Spec.Ingress, MAC: swarmnet.GatewayMAC(n.VNI)}
+	out.Encrypted = n.Encrypted
 	self := set.Nodes[set.Self]
 	if n.Spec.Ingress {
 		out.MAC, out.Addrs = self.IngressMAC(), self.Ingress
 		for id, peer := range set.Nodes {
 			if id != set.Self && len(peer.Ingress) > 0 && reachable(self, peer) {
-				out.Remotes = append(out.Remotes, Remote{MAC: peer.IngressMAC(), Addrs: hosts(peer.Ingress), VTEP: peer.Description.VTEP, Node: true})
+				out.Remotes = append(out.Remotes, Remote{MAC: peer.IngressMAC(), Addrs: hosts(peer.Ingress), VTEP: VTEPOn(n, peer), Node: true})
 			}
 		}
 	} else {
@@ -104,7 +126,7 @@ func computeNetwork(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmn
 		if ep.Node == set.Self {
 			out.Locals = append(out.Locals, Neighbour{MAC: ep.MAC, Addrs: hosts(ep.Addrs)})
 		} else if peer := set.Nodes[ep.Node]; reachable(self, peer) {
-			out.Remotes = append(out.Remotes, Remote{MAC: ep.MAC, Addrs: hosts(ep.Addrs), VTEP: peer.Description.VTEP})
+			out.Remotes = append(out.Remotes, Remote{MAC: ep.MAC, Addrs: hosts(ep.Addrs), VTEP: VTEPOn(n, peer)})
 		}
 	}
 	slices.SortFunc(out.Addrs, comparePrefix)

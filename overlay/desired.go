@@ -16,6 +16,12 @@ type Desired struct {
 	Port uint16
 	// Networks are ordered by VNI.
 	Networks []Network
+	// Members are the underlay addresses from which VXLAN packets are accepted, ordered.
+	Members []netip.Addr
+	// Tunnel is nil if the cluster has no encrypted network, or if this node cannot encrypt.
+	Tunnel *Tunnel
+	// EncryptedSubnets have addresses that must not leave the host outside the tunnel, whether or not it has one.
+	EncryptedSubnets []netip.Prefix
 }
 
 // HostAddr is the host's address on its link to the fabric. Sandboxes reach their own host at it, on every node.
@@ -37,8 +43,10 @@ type Network struct {
 	Isolated bool
 	// Routed is set if members keep their source address when they leave the node. Nothing is masqueraded.
 	Routed bool
-	// Ingress marks the ingress network.
+	// Ingress marks the ingress network and its twin.
 	Ingress bool
+	// Encrypted is set if the VXLAN packets pass the tunnel. The VTEPs are then addresses inside it.
+	Encrypted bool
 	// MAC of the bridge: the gateway MAC of the network, or on the ingress network that of this node.
 	MAC swarmnet.MAC
 	// Addrs are the addresses of the bridge: the gateways, or on the ingress network the addresses of this node. An

@@ -37,6 +37,8 @@ type Object struct {
 	VTEP netip.Addr // KindDevices: local address; KindFDB: remote address
 	MTU  int        // KindDevices
 	Port uint16     // KindDevices
+	// Encrypted is set for KindDevices if the socket of the VXLAN device is behind the tunnel.
+	Encrypted bool
 }
 
 // key returns the fields that identify the object.
@@ -80,6 +82,9 @@ func (d Desired) Objects() []Object {
 		devices := Object{Kind: KindDevices, VNI: n.VNI, MAC: n.MAC, MTU: n.MTU}
 		if !n.VNI.Local() {
 			devices.VTEP, devices.Port = d.VTEP, d.Port
+		}
+		if n.Encrypted {
+			devices.VTEP, devices.Encrypted = d.Tunnel.Addr, true
 		}
 		out = append(out, devices)
 		for _, p := range n.Addrs {
@@ -198,8 +203,8 @@ func Moved(have []Object, ops []Op) []Object {
 }
 
 // goesWith reports whether the kernel removes an object together with its devices. A host route has no device in the
-// fabric: its VNI is zero.
+// fabric.
 func goesWith(o Object, removed map[Object]Object) bool {
 	_, gone := removed[Object{Kind: KindDevices, VNI: o.VNI}]
-	return gone && o.Kind != KindDevices
+	return gone && o.Kind != KindDevices && o.Kind != KindHostRoute
 }

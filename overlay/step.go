@@ -12,7 +12,9 @@ import (
 // Step removes the endpoints that are equal in both states. The Diff of the remaining objects equals that of the
 // complete states. ok is false if more than endpoints differs: networks, nodes, or addresses of bridges.
 func Step(from, to Desired) (was, is Desired, ok bool) {
-	if from.VTEP != to.VTEP || from.Port != to.Port || len(from.Networks) != len(to.Networks) {
+	if from.VTEP != to.VTEP || from.Port != to.Port || len(from.Networks) != len(to.Networks) ||
+		!slices.Equal(from.Members, to.Members) || !reflect.DeepEqual(from.Tunnel, to.Tunnel) ||
+		!slices.Equal(from.EncryptedSubnets, to.EncryptedSubnets) {
 		return was, is, false
 	}
 	was, is = from, to

@@ -26,6 +26,8 @@ type Peer struct {
 	VTEP netip.Addr
 	MAC  swarmnet.MAC
 	Addr netip.Addr
+	// Index gives the node its address in the tunnel of encrypted networks.
+	Index uint16
 }
 
 // Peers returns the nodes that set.Self can probe, ordered by id.
@@ -49,6 +51,7 @@ func Peers(set swarmnet.AssignmentSet) []Peer {
 // address on the ingress network.
 func PeerOf(n swarmnet.Node) (p Peer, ok bool) {
 	p = Peer{Node: n.ID, VTEP: n.Description.VTEP.Unmap(), MAC: n.IngressMAC(), Addr: n.IngressAddr(false)}
+	p.Index = n.Index
 	return p, p.VTEP.IsValid() && p.Addr.IsValid()
 }
 

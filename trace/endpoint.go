@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // endpoint checks an endpoint: its state, its node, and the fabric's entries for it.
@@ -63,7 +64,7 @@ func (t *tracer) forwarding(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	if ep.Node == t.set.Self || n.Spec.Driver != swarmnet.DriverOverlay {
 		return true
 	}
-	vtep := t.set.Nodes[ep.Node].Description.VTEP
+	vtep := overlay.VTEPOn(n, t.set.Nodes[ep.Node])
 	want := fmt.Sprintf("VNI %s: %s lladdr %s, dst %s", n.VNI, a, ep.MAC, vtep)
 	late := ": the daemon puts it there within seconds; if not, its log says why"
 	f, err := t.probe.Forwarding(n.VNI, ep.MAC, a)
@@ -79,7 +80,17 @@ func (t *tracer) forwarding(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	case f.VTEP != vtep.Unmap():
 		return t.fail("vtep", want, "the fabric's forwarding entry leads to "+f.VTEP.String()+late)
 	}
-	return t.ok("vtep", want)
+	return t.ok("vtep", want) && (!n.Encrypted || t.tunnel(t.set.Nodes[ep.Node]))
+}
+
+// tunnel shows the way of an encrypted network to a node.
+func (t *tracer) tunnel(to swarmnet.Node) bool {
+	at := netip.AddrPortFrom(to.Description.VTEP, t.set.Cluster.Encryption.Port)
+	found := fmt.Sprintf("encrypted by WireGuard (%s) to %s", t.set.Nodes[t.set.Self].Description.WireGuard, at)
+	if !to.Description.CanEncrypt() {
+		return t.fail("tunnel", found, "node "+to.Name()+" cannot encrypt: run `swarmnet doctor` there")
+	}
+	return t.ok("tunnel", found)
 }
 
 // unusedPort is the port to test if the target has none. Usually nothing listens there, and the refusal shows that the

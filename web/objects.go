@@ -140,6 +140,7 @@ func networkOf(n swarmnet.Network, held []netip.Addr) object {
 	return h.addTo(object{
 		"name": n.Spec.Name, "driver": n.Spec.Driver, "vni": uint32(n.VNI), "subnets": subnets,
 		"ingress": n.Spec.Ingress, "internal": n.Spec.Internal, "attachable": n.Spec.Attachable,
+		"encrypted": n.Encrypted,
 	})
 }
 

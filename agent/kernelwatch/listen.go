@@ -24,6 +24,7 @@ const namespaceLook = 2 * time.Second
 // fabric. The fabric has the other ends of all sandboxes' interfaces, so it also receives their events.
 type Kernel struct {
 	Fabric    string // path of its namespace
+	Crypt     string // path of the namespace of its tunnel
 	Sandboxes *sandbox.Sandboxes
 	Logger    *slog.Logger
 
@@ -111,7 +112,7 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	stop = func() { cancel(); wg.Wait() }
-	where, ports := &numbers{fabric: w.Fabric, boxes: w.Sandboxes}, &owners{fabric: w.Fabric}
+	where, ports := &numbers{fabric: w.Fabric, crypt: w.Crypt, boxes: w.Sandboxes}, &owners{fabric: w.Fabric}
 	fn := func(e nl.Event) {
 		c := Change{At: time.Now(), Lost: e.Lost}
 		switch {
@@ -128,7 +129,9 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 			if !known {
 				return // the host, which has its own listener, or a namespace that is not a sandbox
 			}
-			c.Sandboxes = map[string]bool{name: true}
+			if c.Node = name == w.Crypt; !c.Node {
+				c.Sandboxes = map[string]bool{name: true}
+			}
 		}
 		heard(c)
 	}
@@ -146,8 +149,9 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 	return stop, nil
 }
 
-// numbers maps the fabric's numbers of namespaces to sandboxes.
+// numbers maps the fabric's numbers of namespaces to sandboxes. The tunnel's namespace has its path as its name.
 type numbers struct {
+	crypt  string
 	fabric string
 	boxes  *sandbox.Sandboxes
 
@@ -184,6 +188,9 @@ func (n *numbers) read() {
 		return
 	}
 	defer c.Close()
+	if id, ok := c.NSID(n.crypt); ok {
+		n.by[id] = n.crypt
+	}
 	names, err := n.boxes.List()
 	if err != nil {
 		return

@@ -89,6 +89,8 @@ func normalise(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, driver.Driver, 
 		return spec, d, refuse(Refused, "an %s network belongs to a cluster: ask a manager for it, after `swarmnet cluster init` or `swarmnet cluster join`", d.Name)
 	case d.Only:
 		return spec, d, refuse(Invalid, "driver %s has one network on each node, which is predefined: use `--network %s`", d.Name, d.Name)
+	case spec.Encrypted:
+		return spec, d, refuse(Invalid, "an encrypted network spans a cluster: make it with --driver overlay")
 	case spec.Ingress || spec.Attachable:
 		return spec, d, refuse(Invalid, "an ingress or attachable network spans a cluster: make it with --driver overlay")
 	case d.Addresses == driver.Theirs && (len(spec.IPAM) > 0 || spec.IPv6 || spec.Internal):

@@ -72,6 +72,8 @@ type Session struct {
 	newer   chan struct{} // closed when set is replaced
 	answers []*pb.Answer  // to send on this stream
 	further []string      // addresses from Follow
+
+	saving sync.Mutex // held while the file is written
 }
 
 // New creates a session with the set on disk. It logs and ignores a damaged file, because the managers send the set
@@ -179,6 +181,8 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 	}
 	// keep saves the set. It returns the duration without the fsync.
 	keep := func() time.Duration {
+		s.saving.Lock()
+		defer s.saving.Unlock()
 		began := time.Now()
 		err := save(s.cfg.Path, s.Read().Set)
 		took := time.Since(began)

@@ -19,6 +19,10 @@ import (
 // swarmnet.v1.Assignments.
 const magic = "swarmnet assignments 1\n"
 
+// magicEncrypted replaces magic while the cluster has encrypted networks. An older daemon must not read such a file,
+// because it would set them up without encryption.
+const magicEncrypted = "swarmnet assignments 2\n"
+
 // save replaces the file of the last assignment set. After a crash of the daemon, the file contains either the old or
 // the new set completely. After a crash of the host, it contains the set of the last call of fsync, or is damaged
 // and ignored.
@@ -28,8 +32,12 @@ func save(path string, set swarmnet.AssignmentSet) error {
 		return err
 	}
 	sum := sha256.Sum256(body)
+	first := magic
+	if set.Cluster.Encryption.Port != 0 {
+		first = magicEncrypted
+	}
 	tmp := path + ".tmp"
-	if err := os.WriteFile(tmp, bytes.Join([][]byte{[]byte(magic), sum[:], body}, nil), 0o600); err != nil { // the set contains keys
+	if err := os.WriteFile(tmp, bytes.Join([][]byte{[]byte(first), sum[:], body}, nil), 0o600); err != nil { // the set contains keys
 		return err
 	}
 	return os.Rename(tmp, path)
@@ -55,6 +63,9 @@ func Load(path string) (swarmnet.AssignmentSet, error) {
 		return swarmnet.AssignmentSet{}, err
 	}
 	b, ok := bytes.CutPrefix(b, []byte(magic))
+	if !ok {
+		b, ok = bytes.CutPrefix(b, []byte(magicEncrypted))
+	}
 	if !ok || len(b) < sha256.Size {
 		return swarmnet.AssignmentSet{}, fmt.Errorf("%s is not a file of assignments", path)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -212,7 +213,7 @@ func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Quest
 		if now := s.Read(); now.Have && Former(set, now.Set) {
 			return errFormer
 		}
-		if s.publish(set) {
+		if s.accept(set) {
 			poke(save)
 		}
 	}
@@ -223,6 +224,20 @@ func (s *Session) askForAll() {
 	s.resync = true
 	s.mu.Unlock()
 	poke(s.send)
+}
+
+// accept is publish, but saves a set first if it encrypts existing networks. Otherwise, after a crash, the next daemon
+// would turn their encryption off until a manager answers.
+func (s *Session) accept(set swarmnet.AssignmentSet) bool {
+	now := s.Read()
+	if set.Cluster.Encryption.All && !now.Set.Cluster.Encryption.All && s.cfg.Path != "" && !Older(set, now.Set) {
+		s.saving.Lock()
+		defer s.saving.Unlock()
+		if err := errors.Join(save(s.cfg.Path, set), s.fsync(s.cfg.Path)); err != nil {
+			s.cfg.Logger.Warn("cannot save the assignments", "err", errors.Join(err, os.RemoveAll(s.cfg.Path)))
+		}
+	}
+	return s.publish(set)
 }
 
 // publish replaces the current set, unless the new one is older. It reports whether it did. A manager that lags behind

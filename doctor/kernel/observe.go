@@ -40,6 +40,9 @@ type Config struct {
 	Self    swarmnet.Node
 	Nodes   []swarmnet.Node
 	Ingress swarmnet.VNI
+	// Encryption is zero without encrypted networks. IngressEncrypted is set if the ingress network is one of them.
+	Encryption       swarmnet.Encryption
+	IngressEncrypted bool
 	// Published are the TCP ports of the routing mesh.
 	Published []uint16
 	// PingGossip sends one gossip probe over UDP. It is nil without a running daemon.
@@ -52,6 +55,12 @@ type Config struct {
 // or about ten if large packets are lost on the way to a node.
 func Observe(ctx context.Context, cfg Config) doctor.Facts {
 	f := doctor.Facts{Now: time.Now(), HostLink: fabric.HostLink}
+	f.Encryption = doctor.Encryption{Encryption: cfg.Encryption, WireGuard: cfg.Self.Description.WireGuard}
+	for _, n := range cfg.Nodes {
+		if n.Description.VTEP.IsValid() && !n.Description.CanEncrypt() {
+			f.Encryption.Unable = append(f.Encryption.Unable, n.Name())
+		}
+	}
 	o := &observer{cfg: cfg, facts: &f}
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Managers = reachManagers(ctx, cfg) })
@@ -186,3 +195,5 @@ func (cfg Config) ours() bool {
 	}
 	return false
 }
+
+func (cfg Config) crypt() string { return filepath.Join(cfg.NetnsDir, fabric.CryptName) }

@@ -32,7 +32,15 @@ const (
 	askTimeout = 8 * time.Second
 )
 
+func (cfg Config) wireGuard() firewall.Port {
+	return firewall.Port{Number: cfg.Encryption.Port, Protocol: "udp", For: doctor.ForWireGuard}
+}
+
+// vxlan returns the port that carries the ingress network.
 func (cfg Config) vxlan() firewall.Port {
+	if cfg.IngressEncrypted {
+		return cfg.wireGuard()
+	}
 	return firewall.Port{Number: cfg.Port, Protocol: "udp", For: doctor.ForVXLAN}
 }
 
@@ -56,6 +64,12 @@ func probePorts(ctx context.Context, cfg Config, n swarmnet.Node, published uint
 	}
 	if prober, peer, ok := cfg.prober(n); ok {
 		add(cfg.vxlan(), func() error { return prober.Echo(ctx, peer) })
+		both := cfg.Self.Description.CanEncrypt() && n.Description.CanEncrypt()
+		if cfg.Encryption.Port != 0 && both && !cfg.IngressEncrypted {
+			tunnel := prober
+			tunnel.Crypt = cfg.crypt()
+			add(cfg.wireGuard(), func() error { return tunnel.Echo(ctx, peer) })
+		}
 	}
 	d := n.Description
 	if d.GossipAddr.IsValid() {

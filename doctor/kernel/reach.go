@@ -60,6 +60,9 @@ func (cfg Config) prober(n swarmnet.Node) (p pathkernel.Prober, peer pathmtu.Pee
 	self, ok := pathmtu.PeerOf(cfg.Self)
 	peer, has := pathmtu.PeerOf(n)
 	p = pathkernel.Prober{HostNS: cfg.HostNS, Fabric: cfg.fabric(), Self: self, Port: cfg.Port, VNI: cfg.Ingress}
+	if cfg.IngressEncrypted {
+		p.Crypt = cfg.crypt()
+	}
 	return p, peer, ok && has && cfg.Ingress != 0 && self.VTEP.Is4() == peer.VTEP.Is4()
 }
 
@@ -104,7 +107,7 @@ func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 	}
 	switch {
 	case len(doctor.Failed(p.Out)) < len(p.Out):
-	case len(n.Ingress) > 0 && keepsRefusing(ctx, cfg.HostNS, netip.AddrPortFrom(vtep, cfg.Port)):
+	case len(n.Ingress) > 0 && keepsRefusing(ctx, cfg.HostNS, netip.AddrPortFrom(vtep, cfg.vxlan().Number)):
 		p.Err = "its host is there, but nothing listens on the data path port: is its daemon running?"
 	default:
 		if err := pathkernel.Ping(ctx, cfg.HostNS, vtep); err != nil {

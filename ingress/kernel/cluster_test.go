@@ -35,6 +35,7 @@ type testNode struct {
 	fabric *overlaykernel.Fabric
 	mesh   *MeshApplier
 	vips   *VIPApplier
+	key    [32]byte // of WireGuard
 }
 
 const (
@@ -69,7 +70,7 @@ func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 	kerneltest.Switch(t, underlayMTU, ends...)
 	for _, node := range c.nodes {
 		dir := t.TempDir()
-		node.fabric = overlaykernel.New(overlaykernel.Config{HostNS: node.host.Path, NetnsDir: dir})
+		node.fabric = overlaykernel.New(overlaykernel.Config{HostNS: node.host.Path, NetnsDir: dir, PrivateKey: node.privateKey})
 		t.Cleanup(func() {
 			if err := node.fabric.Remove(context.Background()); err != nil {
 				t.Error(err)

@@ -12,6 +12,9 @@ import (
 // that node.
 const markBit = overlay.EntryMark
 
+// twinBit is set beside markBit if the connection arrived over the encrypted twin. Its replies return there.
+const twinBit = overlay.TwinMark
+
 // fabricTable stores the entry node of each connection in its mark, and copies the mark to the replies, which go back
 // by it (see ReturnPath):
 //
@@ -52,6 +55,19 @@ func fabricTable(cfg Config, m ingress.Mesh) nft.Table {
 		mark.Rules = append(mark.Rules, nft.R(nft.INet, nft.IIFName(cfg.Uplink), nft.SetCTMark(uplinkBit)))
 		mangle.Rules = []nft.Rule{nft.R(nft.INet, nft.CTReply(), nft.MarkFromCT())}
 		post.Rules, chains, sets = overlapRules(m)
+	}
+	if m.Twin {
+		twin := nft.IIFName(overlay.BridgeName(overlay.TwinVNI))
+		twinMarks := marks
+		twinMarks.Name, twinMarks.Elems = "twin_marks", map[string]string{}
+		for _, p := range m.Peers {
+			twinMarks.Elems[keyMAC(p.MAC)] = keyNative(entryMark(p.Node) | twinBit)
+		}
+		sets = append(sets, twinMarks)
+		raw.Rules = append(raw.Rules,
+			nft.R(nft.INet, twin, nft.Ethernet(), nft.CTOriginalZoneMap(zones.Name, nft.FieldMAC)))
+		mark.Rules = append(mark.Rules,
+			nft.R(nft.INet, twin, nft.Ethernet(), nft.CTMarkMap(twinMarks.Name, nft.FieldMAC)))
 	}
 	return nft.Table{Family: nft.INet, Name: tableName, Sets: append(sets, zones, marks), Chains: append([]nft.Chain{raw, mark, mangle, post}, chains...)}
 }

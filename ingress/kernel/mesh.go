@@ -136,7 +136,7 @@ func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes i
 		})
 	}
 	frames := func(c *nft.Conn) (int, error) {
-		return k.bridge.ensure(ctx, c, ingress.Mesh{VNI: w.mesh.VNI, Peers: w.mesh.Peers}, restrictNothing, func(m ingress.Mesh) []nft.Table {
+		return k.bridge.ensure(ctx, c, ingress.Mesh{VNI: w.mesh.VNI, Twin: w.mesh.Twin, Peers: w.mesh.Peers}, restrictNothing, func(m ingress.Mesh) []nft.Table {
 			return []nft.Table{bridgeTable(k.cfg.ReturnPath, m)}
 		})
 	}

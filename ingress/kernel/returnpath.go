@@ -61,21 +61,25 @@ func tryTable(t nft.Table) error {
 //	output: oifname vx-4096 ether daddr set meta mark map @entries  for ReturnByMAC, which routes to a placeholder
 //	        oifname vx-4096 meta mark set 0                         VXLAN's outer route lookup would inherit the mark
 func bridgeTable(by ReturnPath, m ingress.Mesh) nft.Table {
-	entries := nft.Set{Name: "entries", Key: nft.TypeMark, Data: nft.TypeEther, Elems: map[string]string{}}
 	out := nft.Chain{Name: "output", Base: base("filter", unix.NF_INET_LOCAL_OUT, priorityFilter)} // NF_BR_LOCAL_OUT has the same value
 	t := nft.Table{Family: nft.Bridge, Name: tableName}
-	vx := nft.OIFName(overlay.VXLANName(m.VNI))
-	if by == ReturnByMAC {
-		for _, p := range m.Peers {
-			entries.Elems[keyNative(entryMark(p.Node))] = keyMAC(p.MAC)
-		}
-		t.Sets = []nft.Set{entries}
-		if m.VNI != 0 {
+	add := func(device, set string, bit uint32) {
+		vx := nft.OIFName(device)
+		if by == ReturnByMAC {
+			entries := nft.Set{Name: set, Key: nft.TypeMark, Data: nft.TypeEther, Elems: map[string]string{}}
+			for _, p := range m.Peers {
+				entries.Elems[keyNative(entryMark(p.Node)|bit)] = keyMAC(p.MAC)
+			}
+			t.Sets = append(t.Sets, entries)
 			out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.EtherDaddrMap(entries.Name, nft.FieldMark)))
 		}
+		out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.ClearMark()))
 	}
 	if m.VNI != 0 {
-		out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.ClearMark()))
+		add(overlay.VXLANName(m.VNI), "entries", 0)
+	}
+	if m.Twin {
+		add(overlay.VXLANName(overlay.TwinVNI), "twin_entries", twinBit)
 	}
 	t.Chains = []nft.Chain{out}
 	return t
@@ -94,7 +98,10 @@ const (
 	uplinkTable = 76
 	backTable   = 77       // ReturnByMAC
 	entryTables = 77 << 16 // plus the index of the entry node
+	twinTable   = 78       // like the two above, for the twin
+	twinTables  = 78 << 16
 
+	twinPriority   = 997
 	uplinkPriority = 998
 	mainPriority   = 999
 	backPriority   = 1000
@@ -102,11 +109,12 @@ const (
 
 // isBack reports whether a routing table is for replies.
 func isBack(table int) bool {
-	return table == uplinkTable || table == backTable || table>>16 == entryTables>>16
+	return table == uplinkTable || table == backTable || table>>16 == entryTables>>16 ||
+		table == twinTable || table>>16 == twinTables>>16
 }
 
 // devices has the indices of the fabric's interfaces for replies.
-type devices struct{ bridge, uplink int }
+type devices struct{ bridge, twin, uplink int }
 
 // returnRoutes returns the routes for replies to the host and to entry nodes, and the rules for them.
 func returnRoutes(cfg Config, m ingress.Mesh, out devices) (routes []nl.Route, rules []nl.Rule) {
@@ -136,11 +144,19 @@ func returnRoutes(cfg Config, m ingress.Mesh, out devices) (routes []nl.Route, r
 		case len(entries) == 0:
 		case cfg.ReturnPath == ReturnByMAC:
 			add(placeholder, out.bridge, backTable, backPriority, markBit, markBit)
+			if m.Twin {
+				add(placeholder, out.twin, twinTable, twinPriority, twinBit, twinBit)
+			}
 		default:
 			// For all other packets, this is the only rule.
 			rules = append(rules, nl.Rule{V6: six, Priority: mainPriority, Mask: markBit, Table: unix.RT_TABLE_MAIN})
 			for _, node := range slices.Sorted(maps.Keys(entries)) {
-				add(entries[node], out.bridge, entryTables+int(node), backPriority, entryMark(node), markBit|math.MaxUint16)
+				const mask = twinBit | markBit | math.MaxUint16
+				add(entries[node], out.bridge, entryTables+int(node), backPriority, entryMark(node), mask)
+				if m.Twin {
+					via := overlay.TunnelPrefix(node, six).Addr()
+					add(via, out.twin, twinTables+int(node), backPriority, entryMark(node)|twinBit, mask)
+				}
 			}
 		}
 	}

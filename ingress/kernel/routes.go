@@ -26,12 +26,16 @@ func wantRoutes(cfg Config, m ingress.Mesh, out devices) (routes []nl.Route, rul
 		via[p.Node] = p
 	}
 	for _, t := range m.Tasks {
-		if t.Node == m.Node {
+		if t.Node == m.Node || t.Twin && !m.Twin {
 			continue
 		}
 		for _, a := range via[t.Node].Addrs {
+			r := nl.Route{Dst: netip.PrefixFrom(t.Addr, t.Addr.BitLen()), Via: a, Index: out.bridge}
+			if t.Twin {
+				r.Via, r.Index = overlay.TunnelPrefix(t.Node, a.Is6()).Addr(), out.twin
+			}
 			if a.Is6() == t.Addr.Is6() {
-				routes = append(routes, nl.Route{Dst: netip.PrefixFrom(t.Addr, t.Addr.BitLen()), Via: a, Index: out.bridge})
+				routes = append(routes, r)
 			}
 		}
 	}
@@ -79,6 +83,9 @@ func (k *MeshApplier) ensureRoutes(ctx context.Context, m ingress.Mesh) (changes
 	}
 	if m.VNI != 0 {
 		needed[overlay.BridgeName(m.VNI)] = &out.bridge
+	}
+	if m.Twin {
+		needed[overlay.BridgeName(overlay.TwinVNI)] = &out.twin
 	}
 	for name, index := range needed {
 		l, ok, err := c.Link(name)

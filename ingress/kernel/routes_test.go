@@ -21,7 +21,7 @@ func TestRoutesWithoutIPv6(t *testing.T) {
 			mesh     ingress.Mesh
 			families int
 		}{{both, m, 2}, {four, without, 1}} {
-			routes, got := wantRoutes(c.cfg, c.mesh, devices{7, 8})
+			routes, got := wantRoutes(c.cfg, c.mesh, devices{bridge: 7, uplink: 8})
 			if len(routes) != 3*c.families || len(got) != rules*c.families {
 				t.Errorf("%d families: %v %v, want %d routes and %d rules of each", c.families, routes, got, 3, rules)
 			}

@@ -204,6 +204,9 @@ func ctState(bit uint32, op expr.CmpOp) Part {
 		&expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: 4, Mask: native(bit), Xor: native(0)}, compare(op, native(0)))
 }
 
+// CTEstablished is `ct state established`.
+func CTEstablished() Part { return ctState(expr.CtStateBitESTABLISHED, expr.CmpOpNeq) }
+
 func CTReply() Part {
 	return part(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: reg0}, compare(expr.CmpOpEq, []byte{1}))
 }

@@ -45,6 +45,12 @@ func FieldDaddr(v6 bool) field {
 	return field{func(r uint32) expr.Any { return loadAddr(v6, true, r) }, n / 4}
 }
 
+// FieldSaddr is `ip saddr` or `ip6 saddr`.
+func FieldSaddr(v6 bool) field {
+	_, n := addrAt(v6, false)
+	return field{func(r uint32) expr.Any { return loadAddr(v6, false, r) }, n / 4}
+}
+
 // FieldRandom is `numgen random mod N`, in the host's byte order.
 func FieldRandom(n uint32) field {
 	return field{func(r uint32) expr.Any { return &expr.Numgen{Register: r, Modulus: n, Type: unix.NFT_NG_RANDOM} }, 1}

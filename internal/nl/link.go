@@ -29,6 +29,8 @@ type Link struct {
 	VXLAN   *VXLAN // set for VXLAN devices
 	// FiltersVLANs is set for a bridge with VLAN filtering. Ours have none.
 	FiltersVLANs bool
+	// LinkNSID is the number of the namespace with a VXLAN device's socket, or -1. See NSID.
+	LinkNSID int
 }
 
 // VXLAN has the attributes of a VXLAN device. Our devices neither learn nor flood. They reply to ARP requests and
@@ -97,7 +99,7 @@ func fromLink(l netlink.Link) Link {
 	a := l.Attrs()
 	out := Link{
 		Index: a.Index, Name: a.Name, Kind: l.Type(), MTU: a.MTU, Master: a.MasterIndex, Alias: a.Alias,
-		Up: a.Flags&net.FlagUp != 0, Running: a.RawFlags&unix.IFF_RUNNING != 0,
+		Up: a.Flags&net.FlagUp != 0, Running: a.RawFlags&unix.IFF_RUNNING != 0, LinkNSID: a.NetNsID,
 	}
 	if out.Kind == "device" {
 		out.Kind = ""
@@ -131,6 +133,19 @@ func (c *Conn) AddVXLAN(name string, mtu int, v VXLAN, into *netns.Handle) error
 	return c.add(&netlink.Vxlan{
 		LinkAttrs: a, VxlanId: int(v.VNI), SrcAddr: v.Local.AsSlice(), Port: int(v.Port), Learning: v.Learn, Proxy: v.Proxy,
 	})
+}
+
+// HasWireGuard reports whether the kernel has WireGuard. The kernel loads its module if necessary.
+func HasWireGuard() bool {
+	_, err := netlink.GenlFamilyGet("wireguard")
+	return err == nil
+}
+
+// AddWireGuard creates a WireGuard device in the namespace into. Its UDP socket stays in the connection's namespace.
+func (c *Conn) AddWireGuard(name string, mtu int, into *netns.Handle) error {
+	a := attrs(name, swarmnet.MAC{}, mtu)
+	a.Namespace = netlink.NsFd(into.FD())
+	return c.add(&netlink.Wireguard{LinkAttrs: a})
 }
 
 // Veth is one end of a pair.

@@ -15,6 +15,12 @@ func kernelBugs() []Bug {
 		Test: Test{"overlay/kernel", "TestKernelIsolationOfConnectionsUnderWay"},
 		Why:  "What connected two networks while the rules were gone goes on for ever.",
 	}, {
+		Name: "removed-node-delivers", File: "overlay/kernel/nft.go",
+		Old:  "	admitMembers(&t, d)",
+		New:  "	_ = admitMembers",
+		Test: Test{"overlay/kernel", "TestKernelOnlyMembersDeliver"},
+		Why:  "The sandboxes of a removed node go on sending into its networks.",
+	}, {
 		Name: "answers-go-by-address", File: "ingress/kernel/fabrictable.go",
 		Old:  "nft.SetCTMark(uplinkBit)",
 		New:  "nft.SetCTMark(0)",

@@ -1,7 +1,9 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
+	"strconv"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -28,6 +30,9 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 	}
+	if spec, err = takeEncrypted(spec); err != nil {
+		return nil, err
+	}
 	if err := s.checkMTU(ctx, spec); err != nil {
 		return nil, err
 	}
@@ -42,6 +47,24 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 	return wire.NetworkToProto(n), nil // another caller has removed it since
 }
 
+// takeEncrypted replaces Docker's option by the field. Without a value, the option means true.
+func takeEncrypted(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, error) {
+	v, given := spec.Options[swarmnet.OptionEncrypted]
+	if !given {
+		return spec, nil
+	}
+	on, err := strconv.ParseBool(cmp.Or(v, "true"))
+	switch {
+	case err != nil:
+		return spec, status.Errorf(codes.InvalidArgument, "option encrypted=%q: true, false or no value is wanted", v)
+	case spec.Encrypted && !on:
+		return spec, status.Errorf(codes.InvalidArgument, "option encrypted=%s contradicts encrypted: leave one out", v)
+	}
+	delete(spec.Options, swarmnet.OptionEncrypted)
+	spec.Encrypted = on
+	return spec, nil
+}
+
 // checkMTU refuses an MTU that is too large for the current nodes. The nodes would otherwise lower it without notice to
 // the user. They still lower it if a new node, or a path MTU that is discovered later, requires this.
 func (s *Server) checkMTU(ctx context.Context, spec swarmnet.NetworkSpec) error {
@@ -53,15 +76,22 @@ func (s *Server) checkMTU(ctx context.Context, spec swarmnet.NetworkSpec) error 
 	if err != nil {
 		return err
 	}
+	cluster, _ := v.Cluster()
+	roomOf := func(n swarmnet.Node) int {
+		if spec.Encrypted || cluster.Spec.Encryption.All {
+			return swarmnet.EncryptedMTU(n.Description.VTEP, n.Description.UnderlayMTU)
+		}
+		return n.Description.Room()
+	}
 	var least swarmnet.Node // the node with the smallest maximum, because it decides for all nodes
 	for n := range v.Nodes() {
-		if room := n.Description.Room(); room > 0 && wish > room && (least.ID == "" || room < least.Description.Room()) {
+		if room := roomOf(n); room > 0 && wish > room && (least.ID == "" || room < roomOf(least)) {
 			least = n
 		}
 	}
 	if least.ID != "" {
 		return status.Errorf(codes.FailedPrecondition, "network %s: mtu=%d is more than node %s has room for: %d octets get through to it and from it, which leaves %d for an overlay network: ask for at most that",
-			spec.Name, wish, least.Name(), least.Description.UnderlayMTU, least.Description.Room())
+			spec.Name, wish, least.Name(), least.Description.UnderlayMTU, roomOf(least))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 //   - all endpoints and services on those networks;
 //   - the node itself and the nodes with endpoints on those networks, or all nodes if there is an ingress network.
 //
+// A node that cannot encrypt gets no encrypted network, because an older agent would set it up without encryption.
 // The gossip keys are the only secrets of the cluster in it.
 func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	a := swarmnet.EmptyAssignmentSet()
@@ -62,7 +63,12 @@ func addNetwork(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NetworkID)
 	if _, there := a.Networks[id]; there {
 		return
 	}
-	if n, ok := s.Network(id); ok {
+	n, ok := s.Network(id)
+	if n.Encrypted {
+		self, _ := s.Node(a.Self)
+		ok = self.Description.CanEncrypt()
+	}
+	if ok {
 		a.Networks[id] = n
 	}
 }
@@ -104,6 +110,9 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 	v := swarmnet.ClusterView{
 		ID: c.ID, Epoch: c.Epoch, DataPathPort: c.Spec.DataPathPort, GossipKeys: c.GossipKeys, RootCert: c.CA.RootCert,
 		FeatureLevel: c.FeatureLevel, AddressRest: c.Spec.AddressRest,
+	}
+	if s.Encrypts() {
+		v.Encryption, v.EncryptedSubnets = c.Spec.Encryption.WithDefaults(), s.EncryptedSubnets()
 	}
 	for n := range s.Nodes() {
 		if n.RaftID != 0 && n.Description.APIAddr != "" {

@@ -65,6 +65,10 @@ func (c CreateAttachment) endpoint(x *tx, t swarmnet.Task, n swarmnet.Network) (
 	if r := mayAttach(n); r != nil {
 		return e, r
 	}
+	if node, _ := x.s.Node(c.Node); n.Encrypted && cannotEncrypt(node) != "" {
+		return e, reject(FailedPrecondition, "node %s cannot be on network %s: %s",
+			node.Name(), n.Spec.Name, cannotEncrypt(node))
+	}
 	addrs, r := x.attachmentAddrs(n, c.Attachment.Addrs)
 	if r != nil {
 		return e, r

@@ -34,6 +34,9 @@ func (c UpdateCluster) apply(x *tx) *Rejection {
 	if c.Spec.DataPathPort != v.Spec.DataPathPort {
 		return reject(FailedPrecondition, "the data path port is %d for the life of the cluster: it is chosen at init", v.Spec.DataPathPort)
 	}
+	if r := x.changeEncryption(c.Spec); r != nil {
+		return r
+	}
 	v.Spec = c.Spec
 	x.putCluster(v)
 	return nil

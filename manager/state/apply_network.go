@@ -53,6 +53,11 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 			}
 		}
 	}
+	cluster, _ := x.s.Cluster()
+	n.Encrypted = n.Spec.Encrypted || cluster.Spec.Encryption.All
+	if err := cluster.Spec.Encryption.Validate(cluster.Spec.DataPathPort); err != nil && n.Encrypted {
+		return invalid(err)
+	}
 	x.putNetwork(n)
 	x.result.ID = string(n.ID)
 	return nil

@@ -221,5 +221,6 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 		x.detach(t, "")
 	}
 	x.deleteNode(n.ID)
+	x.rotateTunnelKeys()
 	return nil
 }

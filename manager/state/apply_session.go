@@ -21,6 +21,7 @@ func (c OpenSession) apply(x *tx) *Rejection {
 	}
 	x.putNode(n)
 	x.rejectTooNew(n)
+	x.endUnencrypted(n)
 	x.result.Epoch = n.Epoch
 	return nil
 }

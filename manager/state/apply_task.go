@@ -172,6 +172,9 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 	case t.Spec.Container != nil && n.Description.Containerd == "":
 		return "it has no containerd for the image, see `swarmnet doctor` there"
 	}
+	if why := s.unfitToEncrypt(t, n); why != "" {
+		return why
+	}
 	for _, c := range t.Spec.Resources.Limits.Controllers() {
 		if t.Spec.Container == nil && !slices.Contains(n.Description.Controllers, c) {
 			return "it cannot limit " + c + ", see `swarmnet doctor` there"

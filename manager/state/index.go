@@ -15,6 +15,7 @@ const (
 	byNetworkName            // name → network
 	byVNI                    // VNI, allocated or requested → network
 	byIngress                // "" → the ingress network
+	byEncrypted              // network, if it is encrypted
 	byServiceName            // name → service, unless it is being removed
 	byServiceNetwork         // network, service
 	byPort                   // protocol, port, service → mode
@@ -51,6 +52,9 @@ func networkEntries(n swarmnet.Network, out emit) {
 	}
 	if vni != 0 {
 		out(byVNI, be32(uint32(vni)), string(n.ID))
+	}
+	if n.Encrypted {
+		out(byEncrypted, string(n.ID), "")
 	}
 	if n.Spec.Ingress {
 		out(byIngress, "", string(n.ID))

@@ -160,7 +160,7 @@ func (c *conns) ensureVXLAN(name string, bridge nl.Link, o overlay.Object) error
 	if err != nil {
 		return err
 	}
-	if ok && (l.VXLAN == nil || *l.VXLAN != want) {
+	if ok && (l.VXLAN == nil || *l.VXLAN != want || c.inTunnel()(l) != o.Encrypted) {
 		if err := c.fabric.DelLink(name); err != nil {
 			return err
 		}
@@ -187,9 +187,18 @@ func (c *conns) ensureVXLAN(name string, bridge nl.Link, o overlay.Object) error
 	return c.fabric.SetUp(l.Index)
 }
 
-// makeVXLAN creates the device in the fabric. Its UDP socket is in the host's namespace.
+// makeVXLAN creates the device in the fabric. Its UDP socket is in the host's namespace, or for an encrypted network in
+// the tunnel's.
 func (c *conns) makeVXLAN(name string, o overlay.Object, want nl.VXLAN) (nl.Link, error) {
-	if err := c.host.AddVXLAN(name, o.MTU, want, c.fabric.NS()); err != nil {
+	underlay := c.host
+	if o.Encrypted {
+		var err error
+		if underlay, err = nl.Open(c.crypt); err != nil {
+			return nl.Link{}, err
+		}
+		defer underlay.Close()
+	}
+	if err := underlay.AddVXLAN(name, o.MTU, want, c.fabric.NS()); err != nil {
 		return nl.Link{}, err
 	}
 	l, ok, err := c.fabric.Link(name)

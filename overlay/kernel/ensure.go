@@ -32,6 +32,7 @@ func (f *Fabric) ensure(ctx context.Context, d overlay.Desired, full bool) (ther
 	}
 	defer c.close()
 	for _, step := range []func() error{
+		func() error { return f.ensureEncryptedTable(ctx, c.host.NS(), d, full) },
 		c.ensureUplink,
 		func() error { return ensureSysctls(c, d) },
 		func() error {

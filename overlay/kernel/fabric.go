@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/netns"
@@ -53,6 +54,8 @@ type Config struct {
 	Uplink   Uplink // zero: DefaultUplink
 	// SysctlRecord is the file for the former values of the host's settings. If it is empty, they are not recorded.
 	SysctlRecord string
+	// PrivateKey returns the node's private WireGuard key for a public one. Only a tunnel needs it.
+	PrivateKey func(public [32]byte) [32]byte
 	// Dirty reports whether the kernel's state may have changed since its last call. While it returns false,
 	// differences are applied without reading the networks first. nil means always true.
 	Dirty func() bool
@@ -70,10 +73,12 @@ type Fabric struct {
 	looked  time.Time
 	applied *overlay.Desired // the state that was applied last; nil: the networks must be read
 
-	hostMemo, fabricMemo nft.Memo // caches of the tables
+	hostMemo, fabricMemo, encryptedMemo nft.Memo // caches of the tables
 
 	sources      []netip.Prefix // of the host's routing rules, when last read
 	limitsRaised bool           // the limits of the neighbour tables have been checked
+
+	tunnelErr atomic.Pointer[error]
 }
 
 // Looked returns the time when the networks were last read. If the pass had no error, the kernel's state was correct
@@ -107,6 +112,22 @@ const passes = 3
 // Reconcile applies d and returns the operations on networks, which are none if the kernel was up to date. It also
 // adds all changes to the plan of the context. If the plan is dry, it changes nothing.
 func (f *Fabric) Reconcile(ctx context.Context, d overlay.Desired) ([]overlay.Op, error) {
+	if d.Tunnel != nil {
+		if err := f.ensureTunnel(ctx, *d.Tunnel); err != nil {
+			return nil, wrap(err)
+		}
+	}
+	mayHaveTunnel := f.applied == nil || f.applied.Tunnel != nil
+	ops, err := f.reconcileNetworks(ctx, d)
+	if err == nil && d.Tunnel == nil && mayHaveTunnel {
+		if err = wrap(f.removeTunnel(plan.From(ctx))); err != nil {
+			f.applied = nil
+		}
+	}
+	return ops, err
+}
+
+func (f *Fabric) reconcileNetworks(ctx context.Context, d overlay.Desired) ([]overlay.Op, error) {
 	if plan.From(ctx).IsDry() {
 		return f.look(ctx, d)
 	}
@@ -228,7 +249,7 @@ func (f *Fabric) Remove(context.Context) error {
 	defer host.Close()
 	defer f.forgetNamespace()
 	return errors.Join(f.clear(), host.DelLink(HostLink), netns.Delete(f.cfg.NetnsDir, FabricName),
-		removeTable(host.NS()), ensureRules(host, nil))
+		removeTable(host.NS()), ensureRules(host, nil), f.removeTunnel(nil), f.tunnelDevice().Remove())
 }
 
 func wrap(err error) error {
@@ -314,6 +335,7 @@ func (f *Fabric) clear() error {
 // conns has connections to the host's namespace and to the fabric's.
 type conns struct {
 	host, fabric *nl.Conn
+	crypt        string // path of the tunnel's namespace
 	uplink       Uplink
 	uplinkIndex  int // index of the fabric's end, set by ensureUplink
 	plan         *plan.Plan
@@ -330,7 +352,7 @@ func (f *Fabric) open(ctx context.Context) (*conns, error) {
 		return nil, err
 	}
 	host.RecordSysctls(f.cfg.SysctlRecord)
-	return &conns{host: host, fabric: fabric, uplink: f.cfg.Uplink, plan: plan.From(ctx)}, nil
+	return &conns{host: host, fabric: fabric, crypt: f.cryptPath(), uplink: f.cfg.Uplink, plan: plan.From(ctx)}, nil
 }
 
 func (c *conns) close() {

@@ -73,6 +73,7 @@ func hostTable(up Uplink, d overlay.Desired, sources ...netip.Prefix) nft.Table 
 		forward.Rules = slices.Insert(forward.Rules, 0, rule(nft.CTNotNew(), nft.Accept()))
 		t.Chains = append(t.Chains, forward)
 	}
+	admitMembers(&t, d)
 	return t
 }
 
@@ -111,6 +112,11 @@ func fabricTable(d overlay.Desired, uplink int) nft.Table {
 		if n.Routed {
 			post.Rules = append(post.Rules, rule(nft.IIFName(br), nft.OIFName(UplinkName), nft.Accept()))
 		}
+		if n.VNI == overlay.TwinVNI { // the first network; replies must not take a route on the clear ingress network
+			between.Rules = append(between.Rules,
+				rule(nft.CTMarkHas(overlay.TwinMark), nft.CTReply(), nft.OIFNot(br), nft.Drop()))
+			continue
+		}
 		if !n.Ingress {
 			continue
 		}
@@ -143,12 +149,12 @@ func (f *Fabric) ensureTable(ctx context.Context, ns *netns.Handle, memo *nft.Me
 	})
 }
 
-// removeTable removes our table from the host.
+// removeTable removes our tables from the host.
 func removeTable(host *netns.Handle) error {
 	c, err := nft.Open(host)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return c.Remove(nft.INet, tableName)
+	return c.Remove(nft.INet, tableName, EncryptedTable)
 }

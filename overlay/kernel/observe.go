@@ -60,7 +60,7 @@ func findDevices(links []nl.Link) (found map[swarmnet.VNI]devices, strays []stri
 		}
 		number, err := strconv.ParseUint(text, 10, 32)
 		vni := swarmnet.VNI(number)
-		if err != nil || vni == 0 || vni.Local() && prefix == "vx" {
+		if err != nil || vni.Local() && prefix == "vx" {
 			strays = append(strays, l.Name)
 			continue
 		}
@@ -87,6 +87,7 @@ func (c *conns) observe() (objects []overlay.Object, stray strays, err error) {
 	}
 	found, names := findDevices(links)
 	stray.links = names
+	inTunnel := c.inTunnel()
 	routes, err := c.fabric.Routes(0)
 	if err != nil {
 		return nil, stray, err
@@ -104,6 +105,7 @@ func (c *conns) observe() (objects []overlay.Object, stray strays, err error) {
 			dev.MAC, dev.MTU = d.bridge.MAC, d.bridge.MTU
 			if !d.local {
 				dev.VTEP, dev.Port = d.vxlan.VXLAN.Local, d.vxlan.VXLAN.Port
+				dev.Encrypted = inTunnel(d.vxlan)
 			}
 		}
 		objects = append(objects, dev)

@@ -25,9 +25,14 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		{VNI: 4097}, // internal
 		{VNI: 4098, Addrs: []netip.Prefix{prefix("10.0.2.1/24")}, Routed: true},
 	}}
+	networks.VTEP, networks.Port = netip.MustParseAddr("192.0.2.1"), swarmnet.DefaultDataPathPort
+	networks.Members = []netip.Addr{networks.VTEP}
 	for name, tables := range map[string]func(uplink int) nft.Table{
 		"host without networks": func(int) nft.Table { return hostTable(up, overlay.Desired{}) },
 		"host":                  func(int) nft.Table { return hostTable(up, networks) },
+		"encrypted": func(int) nft.Table {
+			return encryptedTable([]netip.Prefix{prefix("10.0.3.0/24"), prefix("fd00:3::/64")})
+		},
 		"host with uplinks": func(int) nft.Table {
 			p := netip.MustParsePrefix
 			return hostTable(up, networks, p("2001:db8::/64"), p("192.0.2.1/32"), p("198.51.100.0/25"))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/pathmtu"
 )
 
@@ -36,6 +37,8 @@ type Prober struct {
 	Port   uint16        // UDP port of VXLAN
 	VNI    swarmnet.VNI  // VNI of the ingress network
 	Pause  time.Duration // time between two packets of a size; 0: 400 ms
+	// Crypt is the path of the tunnel's namespace. If it is set, the packets take the ingress network's twin.
+	Crypt string
 }
 
 // Search returns the MTU of the host's route to a peer, and the largest size that arrives there, in octets of the
@@ -51,11 +54,19 @@ func (p Prober) Search(ctx context.Context, to pathmtu.Peer, last int) (route, s
 	if route, err = w.route(); err != nil {
 		return 0, 0, fmt.Errorf("probe the way to %s: %w", to.VTEP, err)
 	}
+	outer := 0 // octets around the packets that are sent
+	if p.Crypt != "" {
+		outer = swarmnet.WireGuardOverhead(to.VTEP)
+	}
+	last = max(last-outer, 0)
 	size, err = pathmtu.Search(route, last, func(sizes []int) (int, error) { return w.answered(ctx, sizes) })
 	if err != nil && !errors.Is(err, pathmtu.ErrSilent) {
 		err = fmt.Errorf("probe the way to %s: %w", to.VTEP, err)
 	}
-	return route, size, err
+	if size > 0 {
+		size += outer
+	}
+	return route + outer, size, err
 }
 
 // Echo sends small packets to a peer until one is answered. The answer is a VXLAN packet to this node, so it shows that
@@ -85,6 +96,12 @@ type way struct {
 }
 
 func (p Prober) open(to pathmtu.Peer) (*way, error) {
+	if p.Crypt != "" {
+		p.HostNS, p.VNI = p.Crypt, overlay.TwinVNI
+		for _, end := range []*pathmtu.Peer{&p.Self, &to} {
+			end.VTEP, end.Addr = overlay.TunnelAddr(end.Index), overlay.TunnelAddr(end.Index)
+		}
+	}
 	w := &way{Prober: p, to: to, id: uint16(rand.Uint32()), seq: uint16(rand.Uint32())}
 	err := netns.Do(p.HostNS, func() (err error) {
 		w.out, err = net.DialUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Self.VTEP, 0)), net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.VTEP, p.Port)))

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"net/netip"
+
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -12,6 +14,7 @@ func ClusterSpecToProto(s swarmnet.ClusterSpec) *pb.ClusterSpec {
 		}),
 		DataPathPort: uint32(s.DataPathPort), CertExpiry: durationTo(s.CertExpiry), HeartbeatPeriod: durationTo(s.HeartbeatPeriod),
 		DownAfter: durationTo(s.DownAfter), AddressRest: durationTo(s.AddressRest), TaskHistory: s.TaskHistory,
+		Encryption: encryptionTo(s.Encryption),
 	}
 }
 
@@ -27,6 +30,23 @@ func (d *decoder) clusterSpec(m *pb.ClusterSpec) swarmnet.ClusterSpec {
 		DataPathPort: d.port("data_path_port", m.GetDataPathPort()), CertExpiry: d.duration("cert_expiry", m.GetCertExpiry()),
 		HeartbeatPeriod: d.duration("heartbeat_period", m.GetHeartbeatPeriod()), DownAfter: d.duration("down_after", m.GetDownAfter()),
 		AddressRest: d.duration("address_rest", m.GetAddressRest()), TaskHistory: m.GetTaskHistory(),
+		Encryption: d.encryption(m.GetEncryption()),
+	}
+}
+
+func encryptionTo(e swarmnet.Encryption) *pb.Encryption {
+	if e == (swarmnet.Encryption{}) {
+		return nil
+	}
+	return &pb.Encryption{
+		All: e.All, Port: uint32(e.Port), KeyLifetime: durationTo(e.KeyLifetime), KeyGeneration: e.KeyGeneration,
+	}
+}
+
+func (d *decoder) encryption(m *pb.Encryption) swarmnet.Encryption {
+	return swarmnet.Encryption{
+		All: m.GetAll(), Port: d.port("encryption.port", m.GetPort()),
+		KeyLifetime: d.duration("encryption.key_lifetime", m.GetKeyLifetime()), KeyGeneration: m.GetKeyGeneration(),
 	}
 }
 
@@ -80,6 +100,7 @@ func ClusterViewToProto(v swarmnet.ClusterView) *pb.ClusterView {
 		RootCert: octets(v.RootCert), Managers: words(v.Managers), FeatureLevel: v.FeatureLevel,
 		AddressRest: durationTo(v.AddressRest),
 		Attachable:  each(v.Attachable, NetworkToProto),
+		Encryption:  encryptionTo(v.Encryption), EncryptedSubnets: each(v.EncryptedSubnets, prefixTo),
 	}
 }
 
@@ -93,5 +114,9 @@ func (d *decoder) clusterView(m *pb.ClusterView) swarmnet.ClusterView {
 		GossipKeys: each(m.GetGossipKeys(), gossipKeyFrom), RootCert: octets(m.GetRootCert()), Managers: words(m.GetManagers()),
 		FeatureLevel: m.GetFeatureLevel(), AddressRest: d.duration("address_rest", m.GetAddressRest()),
 		Attachable: decodeEach(d, m.GetAttachable(), (*decoder).network),
+		Encryption: d.encryption(m.GetEncryption()),
+		EncryptedSubnets: each(m.GetEncryptedSubnets(), func(p *pb.Prefix) netip.Prefix {
+			return d.prefix("encrypted_subnets", p)
+		}),
 	}
 }

@@ -10,7 +10,7 @@ import (
 func NetworkSpecToProto(s swarmnet.NetworkSpec) *pb.NetworkSpec {
 	return &pb.NetworkSpec{
 		Name: s.Name, Labels: labels(s.Labels), Driver: s.Driver, Options: labels(s.Options),
-		Internal: s.Internal, Attachable: s.Attachable, Ingress: s.Ingress, Ipv6: s.IPv6,
+		Internal: s.Internal, Attachable: s.Attachable, Ingress: s.Ingress, Ipv6: s.IPv6, Encrypted: s.Encrypted,
 		Ipam: each(s.IPAM, func(c swarmnet.IPAMConfig) *pb.IPAMConfig {
 			return &pb.IPAMConfig{Subnet: prefixTo(c.Subnet), Gateway: addrTo(c.Gateway), Range: prefixTo(c.Range), Aux: addrsTo(c.Aux)}
 		}),
@@ -25,6 +25,7 @@ func (d *decoder) networkSpec(m *pb.NetworkSpec) swarmnet.NetworkSpec {
 	return swarmnet.NetworkSpec{
 		Name: m.GetName(), Labels: labels(m.GetLabels()), Driver: m.GetDriver(), Options: labels(m.GetOptions()),
 		Internal: m.GetInternal(), Attachable: m.GetAttachable(), Ingress: m.GetIngress(), IPv6: m.GetIpv6(),
+		Encrypted: m.GetEncrypted(),
 		IPAM: each(m.GetIpam(), func(c *pb.IPAMConfig) swarmnet.IPAMConfig {
 			return swarmnet.IPAMConfig{
 				Subnet: d.prefix("ipam.subnet", c.GetSubnet()), Gateway: d.addr("ipam.gateway", c.GetGateway()),
@@ -40,7 +41,7 @@ func NetworkToProto(n swarmnet.Network) *pb.Network {
 		Subnets: each(n.Subnets, func(s swarmnet.Subnet) *pb.Subnet {
 			return &pb.Subnet{Prefix: prefixTo(s.Prefix), Gateway: addrTo(s.Gateway), Range: prefixTo(s.Range), Aux: addrsTo(s.Aux)}
 		}),
-		Conf: n.Conf,
+		Conf: n.Conf, Encrypted: n.Encrypted,
 	}
 }
 
@@ -56,7 +57,7 @@ func (d *decoder) network(m *pb.Network) swarmnet.Network {
 				Range: d.prefix("subnet.range", s.GetRange()), Aux: d.addrs("subnet.aux", s.GetAux()),
 			}
 		}),
-		Conf: m.GetConf(),
+		Conf: m.GetConf(), Encrypted: m.GetEncrypted(),
 	}
 }
 

@@ -53,6 +53,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Balancer: text(n.Balancer), BalancerWhy: text(n.BalancerWhy), Routes: each(n.Routes, prefixTo),
 		FeatureLevel: n.FeatureLevel, Resources: resourcesTo(n.Resources), Controllers: words(n.Controllers),
 		Containerd: n.Containerd,
+		Wireguard:  text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -75,6 +76,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		FeatureLevel: m.GetFeatureLevel(),
 		Resources:    resourcesFrom(m.GetResources()), Controllers: words(m.GetControllers()),
 		Containerd: m.GetContainerd(),
+		WireGuard:  m.GetWireguard(), WireGuardPubKey: octets(m.GetWireguardPubKey()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

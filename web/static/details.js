@@ -188,7 +188,7 @@ function network(n) {
     facts({
       Driver: n.driver,
       VNI: mono(n.vni),
-      Options: ["ingress", "internal", "attachable"].filter((option) => n[option]).join(", "),
+      Options: ["ingress", "internal", "attachable", "encrypted"].filter((option) => n[option]).join(", "),
       Services: services.length > 0 && spaced(services.map(link)),
     }),
     section("Subnets", table(n.subnets, {

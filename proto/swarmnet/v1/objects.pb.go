@@ -1323,9 +1323,13 @@ type NodeDescription struct {
 	// Cgroup controllers with which the node can limit tasks: "cpu", "memory", "pids".
 	Controllers []string `protobuf:"bytes,17,rep,name=controllers,proto3" json:"controllers,omitempty"`
 	// Version of containerd. Empty: none answers, and the node gets no tasks with images.
-	Containerd    string `protobuf:"bytes,18,opt,name=containerd,proto3" json:"containerd,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Containerd string `protobuf:"bytes,18,opt,name=containerd,proto3" json:"containerd,omitempty"`
+	// Implementation of WireGuard for encrypted networks: "kernel" or "wireguard-go". Empty if the node has none.
+	Wireguard string `protobuf:"bytes,19,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
+	// Public key of WireGuard. A node without one gets neither encrypted networks nor their tasks.
+	WireguardPubKey []byte `protobuf:"bytes,20,opt,name=wireguard_pub_key,json=wireguardPubKey,proto3" json:"wireguard_pub_key,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *NodeDescription) Reset() {
@@ -1482,6 +1486,20 @@ func (x *NodeDescription) GetContainerd() string {
 		return x.Containerd
 	}
 	return ""
+}
+
+func (x *NodeDescription) GetWireguard() string {
+	if x != nil {
+		return x.Wireguard
+	}
+	return ""
+}
+
+func (x *NodeDescription) GetWireguardPubKey() []byte {
+	if x != nil {
+		return x.WireguardPubKey
+	}
+	return nil
 }
 
 // NodeStatus is the liveness of a node.
@@ -1952,7 +1970,9 @@ type NetworkSpec struct {
 	// The network has an IPv6 subnet as well as an IPv4 subnet.
 	Ipv6 bool `protobuf:"varint,8,opt,name=ipv6,proto3" json:"ipv6,omitempty"`
 	// Requested subnets, at most one of each family. Free subnets are chosen for the others.
-	Ipam          []*IPAMConfig `protobuf:"bytes,9,rep,name=ipam,proto3" json:"ipam,omitempty"`
+	Ipam []*IPAMConfig `protobuf:"bytes,9,rep,name=ipam,proto3" json:"ipam,omitempty"`
+	// Traffic between nodes is encrypted by WireGuard. Only for overlay networks. The option "encrypted" sets it, too.
+	Encrypted     bool `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2050,6 +2070,13 @@ func (x *NetworkSpec) GetIpam() []*IPAMConfig {
 	return nil
 }
 
+func (x *NetworkSpec) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
 // Subnet is a subnet that is assigned to a network.
 type Subnet struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2137,7 +2164,9 @@ type Network struct {
 	// Assigned subnets, at most one of each family. Those of a new cluster network are assigned after a moment.
 	Subnets []*Subnet `protobuf:"bytes,5,rep,name=subnets,proto3" json:"subnets,omitempty"`
 	// Configuration of the plugins of a cni network, as JSON. Empty for other drivers.
-	Conf          string `protobuf:"bytes,6,opt,name=conf,proto3" json:"conf,omitempty"`
+	Conf string `protobuf:"bytes,6,opt,name=conf,proto3" json:"conf,omitempty"`
+	// Traffic between nodes is encrypted, because of spec.encrypted or of Encryption.all.
+	Encrypted     bool `protobuf:"varint,7,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2212,6 +2241,13 @@ func (x *Network) GetConf() string {
 		return x.Conf
 	}
 	return ""
+}
+
+func (x *Network) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
 }
 
 // Endpoint is the interface of a task or sandbox on a network.
@@ -4878,7 +4914,9 @@ type ClusterSpec struct {
 	// Time after which a released IP address may be assigned again. Default 30 s.
 	AddressRest *durationpb.Duration `protobuf:"bytes,6,opt,name=address_rest,json=addressRest,proto3" json:"address_rest,omitempty"`
 	// Number of ended tasks to keep for each replica. Default 5.
-	TaskHistory   uint32 `protobuf:"varint,7,opt,name=task_history,json=taskHistory,proto3" json:"task_history,omitempty"`
+	TaskHistory uint32 `protobuf:"varint,7,opt,name=task_history,json=taskHistory,proto3" json:"task_history,omitempty"`
+	// Settings for encrypted networks.
+	Encryption    *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4960,6 +4998,13 @@ func (x *ClusterSpec) GetTaskHistory() uint32 {
 		return x.TaskHistory
 	}
 	return 0
+}
+
+func (x *ClusterSpec) GetEncryption() *Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
 }
 
 // JoinToken is the managers' record of a join token. APIs do not return it; see Control.GetJoinToken.
@@ -5284,9 +5329,13 @@ type ClusterView struct {
 	// ClusterSpec.address_rest.
 	AddressRest *durationpb.Duration `protobuf:"bytes,8,opt,name=address_rest,json=addressRest,proto3" json:"address_rest,omitempty"`
 	// All attachable networks, with only the fields that container engines need.
-	Attachable    []*Network `protobuf:"bytes,9,rep,name=attachable,proto3" json:"attachable,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Attachable []*Network `protobuf:"bytes,9,rep,name=attachable,proto3" json:"attachable,omitempty"`
+	// Settings for encrypted networks, with defaults. Only set while the cluster has such a network.
+	Encryption *Encryption `protobuf:"bytes,10,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// Subnets of all encrypted networks. Hosts forward no packets with their addresses.
+	EncryptedSubnets []*Prefix `protobuf:"bytes,11,rep,name=encrypted_subnets,json=encryptedSubnets,proto3" json:"encrypted_subnets,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ClusterView) Reset() {
@@ -5378,6 +5427,20 @@ func (x *ClusterView) GetAddressRest() *durationpb.Duration {
 func (x *ClusterView) GetAttachable() []*Network {
 	if x != nil {
 		return x.Attachable
+	}
+	return nil
+}
+
+func (x *ClusterView) GetEncryption() *Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
+func (x *ClusterView) GetEncryptedSubnets() []*Prefix {
+	if x != nil {
+		return x.EncryptedSubnets
 	}
 	return nil
 }
@@ -5939,6 +6002,79 @@ func (x *Difference) GetObject() string {
 	return ""
 }
 
+// Encryption has a cluster's settings for encrypted networks.
+type Encryption struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Every overlay network is encrypted, including the existing ones and the ingress network.
+	All bool `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	// UDP port of WireGuard, from 1024 to 65535. Default 51820.
+	Port uint32 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	// Time after which a node replaces its key, at least 1 minute. Default 12 hours.
+	KeyLifetime *durationpb.Duration `protobuf:"bytes,3,opt,name=key_lifetime,json=keyLifetime,proto3" json:"key_lifetime,omitempty"`
+	// Every node replaces its key when this number changes. The removal of a node increases it.
+	KeyGeneration uint64 `protobuf:"varint,4,opt,name=key_generation,json=keyGeneration,proto3" json:"key_generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Encryption) Reset() {
+	*x = Encryption{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Encryption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Encryption) ProtoMessage() {}
+
+func (x *Encryption) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
+func (*Encryption) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *Encryption) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *Encryption) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *Encryption) GetKeyLifetime() *durationpb.Duration {
+	if x != nil {
+		return x.KeyLifetime
+	}
+	return nil
+}
+
+func (x *Encryption) GetKeyGeneration() uint64 {
+	if x != nil {
+		return x.KeyGeneration
+	}
+	return 0
+}
+
 var File_swarmnet_v1_objects_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_objects_proto_rawDesc = "" +
@@ -5961,7 +6097,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd1\x05\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -5984,7 +6120,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vcontrollers\x18\x11 \x03(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\vcontrollers\x12(\n" +
 	"\n" +
 	"containerd\x18\x12 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\n" +
-	"containerd\"\xa0\x01\n" +
+	"containerd\x12&\n" +
+	"\twireguard\x18\x13 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\twireguard\x124\n" +
+	"\x11wireguard_pub_key\x18\x14 \x01(\fB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x0fwireguardPubKey\"\xa0\x01\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -6025,7 +6163,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03aux\x18\x04 \x03(\v2 .swarmnet.v1.IPAMConfig.AuxEntryR\x03aux\x1a6\n" +
 	"\bAuxEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xc6\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xea\x03\n" +
 	"\vNetworkSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.NetworkSpec.LabelsEntryR\x06labels\x12\x16\n" +
@@ -6037,7 +6175,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"attachable\x12\x18\n" +
 	"\aingress\x18\a \x01(\bR\aingress\x12\x12\n" +
 	"\x04ipv6\x18\b \x01(\bR\x04ipv6\x12+\n" +
-	"\x04ipam\x18\t \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x04ipam\x1a9\n" +
+	"\x04ipam\x18\t \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x04ipam\x12\"\n" +
+	"\tencrypted\x18\n" +
+	" \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -6051,14 +6191,15 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03aux\x18\x04 \x03(\v2\x1c.swarmnet.v1.Subnet.AuxEntryR\x03aux\x1a6\n" +
 	"\bAuxEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xc3\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xe7\x01\n" +
 	"\aNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
 	"\x04spec\x18\x03 \x01(\v2\x18.swarmnet.v1.NetworkSpecR\x04spec\x12\x10\n" +
 	"\x03vni\x18\x04 \x01(\rR\x03vni\x12-\n" +
 	"\asubnets\x18\x05 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\x12\x12\n" +
-	"\x04conf\x18\x06 \x01(\tR\x04conf\"\xdf\x02\n" +
+	"\x04conf\x18\x06 \x01(\tR\x04conf\x12\"\n" +
+	"\tencrypted\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\"\xdf\x02\n" +
 	"\bEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -6291,7 +6432,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tconnected\x18\x12 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\tconnected\"G\n" +
 	"\bAddrPool\x12'\n" +
 	"\x04base\x18\x01 \x01(\v2\x13.swarmnet.v1.PrefixR\x04base\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\rR\x04size\"\x86\x03\n" +
+	"\x04size\x18\x02 \x01(\rR\x04size\"\xc5\x03\n" +
 	"\vClusterSpec\x124\n" +
 	"\n" +
 	"addr_pools\x18\x01 \x03(\v2\x15.swarmnet.v1.AddrPoolR\taddrPools\x12$\n" +
@@ -6302,7 +6443,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"down_after\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\tdownAfter\x12<\n" +
 	"\faddress_rest\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vaddressRest\x12!\n" +
-	"\ftask_history\x18\a \x01(\rR\vtaskHistory\"k\n" +
+	"\ftask_history\x18\a \x01(\rR\vtaskHistory\x12=\n" +
+	"\n" +
+	"encryption\x18\b \x01(\v2\x17.swarmnet.v1.EncryptionB\x04\x90\xb5\x18\x03R\n" +
+	"encryption\"k\n" +
 	"\tJoinToken\x12%\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x1f\n" +
 	"\vsecret_hash\x18\x02 \x01(\fR\n" +
@@ -6325,7 +6469,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x02ca\x18\x06 \x01(\v2!.swarmnet.v1.CertificateAuthorityR\x02ca\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12-\n" +
 	"\rfeature_level\x18\b \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12+\n" +
-	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xe4\x02\n" +
+	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xdf\x03\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -6338,7 +6482,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\faddress_rest\x18\b \x01(\v2\x19.google.protobuf.DurationR\vaddressRest\x124\n" +
 	"\n" +
 	"attachable\x18\t \x03(\v2\x14.swarmnet.v1.NetworkR\n" +
-	"attachable\"\xd1\x02\n" +
+	"attachable\x127\n" +
+	"\n" +
+	"encryption\x18\n" +
+	" \x01(\v2\x17.swarmnet.v1.EncryptionR\n" +
+	"encryption\x12@\n" +
+	"\x11encrypted_subnets\x18\v \x03(\v2\x13.swarmnet.v1.PrefixR\x10encryptedSubnets\"\xd1\x02\n" +
 	"\vSandboxSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04task\x18\x02 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\x12,\n" +
@@ -6386,7 +6535,13 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"Difference\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\tR\x04part\x12\x18\n" +
 	"\asurplus\x18\x02 \x01(\bR\asurplus\x12\x16\n" +
-	"\x06object\x18\x03 \x01(\tR\x06object*?\n" +
+	"\x06object\x18\x03 \x01(\tR\x06object\"\x97\x01\n" +
+	"\n" +
+	"Encryption\x12\x10\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x12\x12\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\x12<\n" +
+	"\fkey_lifetime\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\vkeyLifetime\x12%\n" +
+	"\x0ekey_generation\x18\x04 \x01(\x04R\rkeyGeneration*?\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vROLE_WORKER\x10\x01\x12\x10\n" +
@@ -6506,7 +6661,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -6578,27 +6733,28 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*Claim)(nil),                 // 67: swarmnet.v1.Claim
 	(*NodeDiff)(nil),              // 68: swarmnet.v1.NodeDiff
 	(*Difference)(nil),            // 69: swarmnet.v1.Difference
-	nil,                           // 70: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 71: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 72: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 73: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 74: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 75: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 76: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 77: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 78: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
+	(*Encryption)(nil),            // 70: swarmnet.v1.Encryption
+	nil,                           // 71: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 72: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 73: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 74: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 75: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 76: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 77: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 78: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 79: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 80: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	78,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	78,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	70,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	79,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	79,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	71,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	18,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	48,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	78,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	79,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
 	19,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	20,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
 	21,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
@@ -6610,13 +6766,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	18,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	18,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	71,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	72,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	73,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	72,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	73,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	74,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	26,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	18,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	18,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	74,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	75,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	19,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	27,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	28,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -6628,11 +6784,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	79,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	80,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	79,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	75,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	80,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	76,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	47,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	33,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -6641,8 +6797,8 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	34,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	34,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	78,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	78,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	79,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	79,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	19,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	35,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	35,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -6653,22 +6809,22 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	79,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	79,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	79,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	79,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	79,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	80,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	80,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	80,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	80,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	80,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
 	14,  // 68: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	76,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	77,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	43,  // 70: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	44,  // 71: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	41,  // 72: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	45,  // 73: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	42,  // 74: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	79,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	80,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	50,  // 76: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	51,  // 77: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	77,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	78,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	52,  // 79: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	53,  // 80: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	46,  // 81: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
@@ -6677,7 +6833,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	15,  // 84: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	54,  // 85: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	10,  // 86: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	78,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	79,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	13,  // 88: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	19,  // 89: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
 	47,  // 90: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
@@ -6685,46 +6841,50 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	32,  // 92: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	11,  // 93: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	55,  // 94: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	78,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	78,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	79,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	79,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	33,  // 97: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
 	18,  // 98: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	57,  // 99: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	79,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	79,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	79,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	79,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	0,   // 104: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	19,  // 105: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	58,  // 106: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	59,  // 107: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	60,  // 108: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	61,  // 109: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	60,  // 110: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	79,  // 111: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	29,  // 112: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	47,  // 113: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	16,  // 114: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	33,  // 115: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	32,  // 116: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	19,  // 117: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	64,  // 118: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	30,  // 119: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	32,  // 120: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	17,  // 121: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	55,  // 122: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	78,  // 123: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	78,  // 124: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	66,  // 125: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	67,  // 126: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	32,  // 127: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	69,  // 128: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	24,  // 129: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	130, // [130:130] is the sub-list for method output_type
-	130, // [130:130] is the sub-list for method input_type
-	130, // [130:130] is the sub-list for extension type_name
-	130, // [130:130] is the sub-list for extension extendee
-	0,   // [0:130] is the sub-list for field type_name
+	80,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	80,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	80,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	80,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	70,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 105: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	19,  // 106: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	58,  // 107: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	59,  // 108: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	60,  // 109: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	61,  // 110: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	60,  // 111: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	80,  // 112: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	29,  // 113: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	70,  // 114: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	18,  // 115: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	47,  // 116: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	16,  // 117: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	33,  // 118: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	32,  // 119: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	19,  // 120: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	64,  // 121: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	30,  // 122: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	32,  // 123: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	17,  // 124: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	55,  // 125: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	79,  // 126: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	79,  // 127: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	66,  // 128: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	67,  // 129: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	32,  // 130: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	69,  // 131: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	24,  // 132: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	80,  // 133: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	134, // [134:134] is the sub-list for method output_type
+	134, // [134:134] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -6740,7 +6900,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      18,
-			NumMessages:   60,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

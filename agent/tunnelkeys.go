@@ -1,0 +1,150 @@
+package agent
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/overlay"
+)
+
+// tunnelKeys has the node's private WireGuard keys. The node reports a new key first, and uses it when it comes back in
+// the assignments. So all nodes change at the same time, and the old key keeps working while no manager answers.
+type tunnelKeys struct {
+	path string
+
+	mu     sync.Mutex
+	stored storedKeys
+	public wgtypes.Key // of stored.Newest
+}
+
+// storedKeys is the content of the key file.
+type storedKeys struct {
+	Newest     []byte
+	Previous   []byte    // until the managers have Newest
+	Since      time.Time // when Newest came into use; zero: not yet
+	Generation uint64    // Encryption.KeyGeneration at that time
+}
+
+// loadTunnelKeys reads the key file. If it is missing or damaged, the node gets a new key.
+func loadTunnelKeys(path string) (*tunnelKeys, error) {
+	k := &tunnelKeys{path: path}
+	b, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("WireGuard key: %w", err)
+	}
+	if json.Unmarshal(b, &k.stored) == nil && len(k.stored.Newest) == wgtypes.KeyLen {
+		k.public = wgtypes.Key(k.stored.Newest).PublicKey()
+		return k, nil
+	}
+	key, err := wgtypes.GeneratePrivateKey()
+	k.stored, k.public = storedKeys{Newest: key[:]}, key.PublicKey() // step saves it when it comes into use
+	return k, err
+}
+
+// reported returns the public key for the node's description.
+func (k *tunnelKeys) reported() []byte {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return bytes.Clone(k.public[:])
+}
+
+// private returns the private key of a public one. For an unknown one, it returns the newest.
+func (k *tunnelKeys) private(public [32]byte) [32]byte {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if old, err := wgtypes.NewKey(k.stored.Previous); err == nil && old.PublicKey() == public {
+		return old
+	}
+	return [32]byte(k.stored.Newest)
+}
+
+// step replaces the key if that is due, and reports whether it did.
+func (k *tunnelKeys) step(set swarmnet.AssignmentSet, now time.Time) (replaced bool, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	s, generation := k.stored, set.Cluster.Encryption.KeyGeneration
+	switch {
+	case !bytes.Equal(set.Nodes[set.Self].Description.WireGuardPubKey, k.public[:]):
+	case s.Since.IsZero():
+		err = k.save(storedKeys{Newest: s.Newest, Since: now, Generation: generation})
+	case s.Generation != generation || now.Sub(s.Since).Abs() >= k.lifetime(set):
+		var key wgtypes.Key
+		if key, err = wgtypes.GeneratePrivateKey(); err == nil {
+			err = k.save(storedKeys{Newest: key[:], Previous: s.Newest, Since: now, Generation: generation})
+		}
+		replaced = err == nil
+	case s.Previous != nil:
+		s.Previous = nil
+		err = k.save(s)
+	}
+	return replaced, err
+}
+
+// lifetime returns how long the key is used. It is up to an eighth below the setting, so that nodes take turns. It is
+// twice as long while a node is away, because its tasks may still run and it would not learn the new key.
+func (k *tunnelKeys) lifetime(set swarmnet.AssignmentSet) time.Duration {
+	d := set.Cluster.Encryption.KeyLifetime
+	d -= d / 8 / 256 * time.Duration(k.public[0])
+	for _, n := range set.Nodes {
+		if n.Status.State != swarmnet.NodeReady {
+			return max(d, 2*d) // it may overflow
+		}
+	}
+	return d
+}
+
+// save replaces the file durably, and then the keys in memory.
+func (k *tunnelKeys) save(s storedKeys) error {
+	b, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(k.path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = f.Write(b)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), k.path); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(k.path))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+		return err
+	}
+	k.stored, k.public = s, wgtypes.Key(s.Newest).PublicKey()
+	return nil
+}
+
+// rotateKey replaces the node's WireGuard key if that is due, and reports the new one.
+func (a *Agent) rotateKey(r session.Reading) {
+	a.keyErr = nil
+	if a.parts.tunnelKeys == nil || !r.Live || !overlay.HasTunnel(r.Set) {
+		return
+	}
+	replaced, err := a.parts.tunnelKeys.step(r.Set, time.Now())
+	if err != nil {
+		a.keyErr = fmt.Errorf("cannot save the WireGuard key: %w", err)
+	}
+	if replaced {
+		a.cfg.Logger.Info("replacing the WireGuard key")
+		a.session.Describe()
+	}
+}

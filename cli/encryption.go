@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// encryptionLevel is the feature level of encrypted networks. An older manager would silently ignore their settings.
+const encryptionLevel = 3
+
+// encryptionFlags are the flags of `cluster update` for encrypted networks.
+type encryptionFlags struct {
+	all, rotate bool
+	port        uint16
+	lifetime    time.Duration
+}
+
+func (f *encryptionFlags) add(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.BoolVar(&f.all, "encrypt-all", false, "encrypt every overlay network, also existing ones; =false undoes it")
+	fl.Uint16Var(&f.port, "encryption-port", swarmnet.DefaultEncryptionPort, "UDP port for encrypted networks")
+	fl.DurationVar(&f.lifetime, "encryption-key-lifetime", swarmnet.DefaultKeyLifetime,
+		"time until a node replaces its WireGuard key")
+	fl.BoolVar(&f.rotate, "rotate-encryption-keys", false, "replace the WireGuard keys of all nodes now")
+}
+
+// apply copies the flags that were given to the settings.
+func (f *encryptionFlags) apply(cmd *cobra.Command, e *swarmnet.Encryption) error {
+	switch {
+	case f.port == 0:
+		return usagef("--encryption-port 0: a port from 1024 to 65535 is wanted")
+	case f.lifetime <= 0:
+		return usagef("--encryption-key-lifetime %v: a duration above 0 is wanted", f.lifetime)
+	}
+	given := cmd.Flags().Changed
+	if given("encrypt-all") {
+		e.All = f.all
+	}
+	if given("encryption-port") {
+		e.Port = f.port
+	}
+	if given("encryption-key-lifetime") {
+		e.KeyLifetime = f.lifetime
+	}
+	if f.rotate {
+		e.KeyGeneration++
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package state
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Encrypts reports whether the cluster has an encrypted network.
+func (s *State) Encrypts() bool {
+	for range s.index[byEncrypted].prefix("") {
+		return true
+	}
+	return false
+}
+
+// EncryptedSubnets returns the subnets of all encrypted networks, ordered by network id.
+func (s *State) EncryptedSubnets() (out []netip.Prefix) {
+	for id := range s.index[byEncrypted].prefix("") {
+		n, _ := s.Network(swarmnet.NetworkID(id))
+		out = append(out, Prefixes(n)...)
+	}
+	return out
+}
+
+// cannotEncrypt returns the reason why a node cannot be on encrypted networks, or "" if it can.
+func cannotEncrypt(n swarmnet.Node) string {
+	switch {
+	case n.Description.CanEncrypt():
+		return ""
+	case n.Description.FeatureLevel < 3:
+		return "its swarmnet is too old for encrypted networks"
+	}
+	return "it has no WireGuard for encrypted networks, see `swarmnet doctor` there"
+}
+
+// unfitToEncrypt returns the reason why a node cannot be on the encrypted networks of a task, or "".
+func (s *State) unfitToEncrypt(t swarmnet.Task, n swarmnet.Node) string {
+	why := cannotEncrypt(n)
+	if why == "" || !s.Encrypts() {
+		return ""
+	}
+	for e := range s.EndpointsByTask(t.ID) {
+		if network, _ := s.Network(e.Network); network.Encrypted {
+			return why
+		}
+	}
+	return ""
+}
+
+// endUnencrypted ends the tasks on encrypted networks of a node that can no longer encrypt, so that other nodes get
+// them.
+func (x *tx) endUnencrypted(n swarmnet.Node) {
+	if n.Description.CanEncrypt() {
+		return
+	}
+	for _, t := range slices.Collect(x.s.TasksByNode(n.ID)) {
+		active := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && !t.Standalone()
+		if why := x.s.unfitToEncrypt(t, n); active && why != "" {
+			t.Status = swarmnet.TaskStatus{State: swarmnet.TaskOrphaned, At: x.m.At, Message: "given up: " + why}
+			x.endTask(t)
+		}
+	}
+}
+
+// changeEncryption checks the encryption settings of a new spec of the cluster, and applies them to the networks.
+func (x *tx) changeEncryption(spec swarmnet.ClusterSpec) *Rejection {
+	if err := spec.Encryption.Validate(spec.DataPathPort); err != nil && x.s.Encrypts() {
+		return invalid(err)
+	}
+	all := spec.Encryption.All
+	if all == x.s.cluster.v.Spec.Encryption.All {
+		return nil
+	}
+	for n := range x.s.Nodes() {
+		// A node that has just joined has not described itself yet.
+		if why := cannotEncrypt(n); all && why != "" && n.Status.State != swarmnet.NodeUnknown {
+			return reject(FailedPrecondition, "node %s would lose all overlay networks: %s", n.Name(), why).about(n)
+		}
+	}
+	for _, n := range slices.Collect(x.s.Networks()) {
+		if !n.Spec.Encrypted {
+			n.Encrypted = all
+			x.putNetwork(n)
+		}
+	}
+	return nil
+}
+
+// rotateTunnelKeys makes every node replace its WireGuard key, if the keys are in use.
+func (x *tx) rotateTunnelKeys() {
+	if x.s.Encrypts() {
+		c := x.s.cluster.v
+		c.Spec.Encryption.KeyGeneration++
+		x.putCluster(c)
+	}
+}

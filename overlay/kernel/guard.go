@@ -1,0 +1,92 @@
+package kernel
+
+import (
+	"context"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/overlay"
+)
+
+// admitMembers adds chains to the host's table that accept VXLAN packets of our networks only from the cluster's nodes.
+// Packets with other VNIs pass, because other programs may share the port:
+//
+//	input:          udp dport 4789 goto vxlan_senders
+//	vxlan_senders:  ip saddr @members4 accept
+//	                @th,96,24 VNI drop
+func admitMembers(t *nft.Table, d overlay.Desired) {
+	if len(d.Members) == 0 {
+		return
+	}
+	v6 := d.VTEP.Unmap().Is6()
+	members := nft.Set{Name: "members4", Key: nft.TypeIPv4, Elems: map[string]string{}}
+	if v6 {
+		members.Name, members.Key = "members6", nft.TypeIPv6
+	}
+	for _, a := range d.Members {
+		members.Elems[string(a.AsSlice())] = ""
+	}
+	vxlan := nft.Chain{Name: "vxlan_senders"}
+	vxlan.Rules = []nft.Rule{rule(nft.NFProto(v6), nft.In(members.Name, nft.FieldSaddr(v6)), nft.Accept())}
+	for _, n := range d.Networks {
+		if !n.VNI.Local() && !n.Encrypted {
+			vxlan.Rules = append(vxlan.Rules, rule(nft.VNIIs(uint32(n.VNI)), nft.Drop()))
+		}
+	}
+	input := nft.Chain{Name: "input", Base: &nft.Base{Type: "filter", Hook: unix.NF_INET_LOCAL_IN}}
+	input.Rules = []nft.Rule{rule(nft.L4Proto(unix.IPPROTO_UDP), nft.Dport.Is(d.Port), nft.GotoChain(vxlan.Name))}
+	t.Sets, t.Chains = append(t.Sets, members), append(t.Chains, input, vxlan)
+}
+
+// EncryptedTable is the name of the host's table for encrypted networks. It is separate, so that it stays while an
+// older daemon takes these networks apart.
+const EncryptedTable = "swarmnet_encrypted"
+
+// encryptedTable drops packets of encrypted networks. They take the fabric's default route if an interface, a route or
+// a table is missing there. A client outside may have an address of such a subnet, so replies to it pass:
+//
+//	prerouting:  ct state established accept
+//	             iifname != swarmnet0 accept
+//	             ip saddr SUBNET drop
+//	             ct direction reply accept
+//	             ip daddr SUBNET drop
+func encryptedTable(subnets []netip.Prefix) nft.Table {
+	// Not the forward hook: the host would answer packets for itself, and send that by its default route.
+	c := nft.Chain{Name: "prerouting", Base: &nft.Base{Type: "filter", Hook: unix.NF_INET_PRE_ROUTING}}
+	c.Rules = []nft.Rule{rule(nft.CTEstablished(), nft.Accept())}
+	dropUnless := func(passes nft.Part, in func(netip.Prefix) nft.Part) {
+		c.Rules = append(c.Rules, rule(passes, nft.Accept()))
+		for _, p := range subnets {
+			c.Rules = append(c.Rules, rule(in(p), nft.Drop()))
+		}
+	}
+	dropUnless(nft.IIFNot(HostLink), nft.SaddrIn)
+	dropUnless(nft.CTReply(), nft.DaddrIn)
+	return nft.Table{Family: nft.INet, Name: EncryptedTable, Chains: []nft.Chain{c}}
+}
+
+// ensureEncryptedTable updates the table. Without subnets, a full pass removes it.
+func (f *Fabric) ensureEncryptedTable(ctx context.Context, host *netns.Handle, d overlay.Desired, full bool) error {
+	if len(d.EncryptedSubnets) > 0 {
+		return f.ensureTable(ctx, host, &f.encryptedMemo, encryptedTable(d.EncryptedSubnets))
+	}
+	if !full {
+		return nil
+	}
+	return f.cfg.Clocks.With(host, func(c *nft.Conn) error {
+		if t, err := c.Observe(nft.INet, EncryptedTable); err != nil || t == nil {
+			return err
+		}
+		p := plan.From(ctx)
+		p.Remove("table inet %s", EncryptedTable)
+		if p.IsDry() {
+			return nil
+		}
+		f.encryptedMemo = nft.Memo{}
+		return c.Remove(nft.INet, EncryptedTable)
+	})
+}

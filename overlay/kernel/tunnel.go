@@ -1,0 +1,98 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
+)
+
+// CryptName is the tunnel's namespace, in Config.NetnsDir. It has the sockets of encrypted networks' VXLAN devices,
+// and the WireGuard device is its only interface. So their packets leave encrypted or not at all, without any rule.
+const CryptName = "crypt"
+
+func (f *Fabric) cryptPath() string { return filepath.Join(f.cfg.NetnsDir, CryptName) }
+
+// tunnelDevice returns the device. Its control socket is beside the namespaces, because workloads cannot see them.
+func (f *Fabric) tunnelDevice() wireguard.Device {
+	return wireguard.Device{HostNS: f.cfg.HostNS, NS: f.cryptPath(), Socket: f.cryptPath() + ".sock"}
+}
+
+// TunnelError returns the reason why the last pass could not apply the tunnel, or nil. Reconcile does not return it,
+// because the other networks work regardless. It may be called at any time.
+func (f *Fabric) TunnelError() error {
+	if err := f.tunnelErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// ensureTunnel creates the tunnel's namespace and applies t in it.
+func (f *Fabric) ensureTunnel(ctx context.Context, t overlay.Tunnel) error {
+	p := plan.From(ctx)
+	c, err := nl.OpenIn(ctx, f.cryptPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		p.Add("netns %s", f.cryptPath())
+		if p.IsDry() {
+			return nil
+		}
+		f.applied = nil // VXLAN devices may belong to an earlier namespace
+		if _, err := netns.Create(f.cfg.NetnsDir, CryptName); err != nil {
+			return err
+		}
+		c, err = nl.OpenIn(ctx, f.cryptPath())
+	}
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	err = f.applyTunnel(c, t)
+	if p.IsDry() {
+		return err
+	}
+	if err != nil && f.TunnelError() == nil {
+		f.cfg.Logger.Warn("encrypted networks do not reach other nodes", "err", err)
+	}
+	f.tunnelErr.Store(&err)
+	return nil
+}
+
+func (f *Fabric) applyTunnel(c *nl.Conn, t overlay.Tunnel) error {
+	l, ok, err := f.tunnelDevice().Ensure(c, t, f.cfg.PrivateKey(t.Key))
+	if err != nil || !ok {
+		return err
+	}
+	addr := netip.PrefixFrom(t.Addr, overlay.TunnelPrefix(0, false).Bits())
+	return wireguard.Explain(ensureEnd(c, l, t.MTU, []netip.Prefix{addr}), t.Port)
+}
+
+// removeTunnel removes the tunnel with its namespace, if there is one.
+func (f *Fabric) removeTunnel(p *plan.Plan) error {
+	if _, err := os.Stat(f.cryptPath()); err != nil {
+		return ignoreAbsent(err)
+	}
+	p.Remove("netns %s", f.cryptPath())
+	if p.IsDry() {
+		return nil
+	}
+	f.tunnelErr.Store(nil)
+	if err := f.tunnelDevice().Remove(); err != nil {
+		return err
+	}
+	return netns.Delete(f.cfg.NetnsDir, CryptName)
+}
+
+// inTunnel returns a function that reports whether a VXLAN device has its socket in the tunnel's namespace. The device
+// must have been read before, because the kernel numbers a namespace when it first reports it.
+func (c *conns) inTunnel() func(nl.Link) bool {
+	id, ok := c.fabric.NSID(c.crypt)
+	return func(l nl.Link) bool { return ok && l.LinkNSID == id }
+}
