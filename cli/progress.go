@@ -100,7 +100,13 @@ func (a *app) converge(ctx context.Context, p *progress, v *verifier, changed *p
 			}
 			return nil
 		case state.failedForGood():
-			return notRunningError(s.Service, state.trouble())
+			tasks, err := a.tasks(ctx, taskSource{service: string(s.ID)})
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(tasks, v.startedAndFailed) {
+				return notRunningError(s.Service, state.trouble())
+			}
 		case !state.awaitsNodes():
 			running = time.Time{}
 		case running.IsZero():

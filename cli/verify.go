@@ -76,6 +76,12 @@ func (v *verifier) newTasks(s swarmnet.Service, tasks []swarmnet.Task) (map[swar
 	return ids, left
 }
 
+// startedAndFailed reports whether the change has started a task that then failed. An older failure says nothing about
+// the change, because the managers may be about to remove or replace that task.
+func (v *verifier) startedAndFailed(t swarmnet.Task) bool {
+	return t.Meta.Created >= v.since && (t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected)
+}
+
 // earlyEnd describes a watched task that does not run, or returns "". A task that succeeds and is not restarted has
 // done its job.
 func earlyEnd(watched map[swarmnet.TaskID]bool, tasks []swarmnet.Task) string {
