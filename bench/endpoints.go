@@ -26,7 +26,7 @@ func manyEndpointsOnOneNetwork(ctx context.Context, _ *lab, out io.Writer) error
 		first, again, one, memory = append(first, r.First), append(again, r.Again), append(one, r.One*1000), append(memory, r.Memory)
 	}
 	table(out,
-		row{fmt.Sprintf("%d endpoints in force", manyEndpoints), "s", first},
+		row{fmt.Sprintf("%d endpoints applied", manyEndpoints), "s", first},
 		row{"all looked at again", "s", again}, row{"one more", "ms", one},
 		row{"memory for them", "MiB", memory})
 	return nil

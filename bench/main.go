@@ -32,7 +32,7 @@ var scenarios = []scenario{
 	{"idle", "what a daemon takes while nothing happens", idleDaemons},
 	{"programming", "1,000 services of 10 tasks on one node, from nothing and a task's change at a time", programming},
 	{"still", "a pass that changes nothing, over each balancer", nothingToDo},
-	{"path", "a published port with 1,000 services in force against one with two", packetPath},
+	{"path", "a published port with 1,000 services applied against one with two", packetPath},
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
 }
 

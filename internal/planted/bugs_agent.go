@@ -112,7 +112,7 @@ func agentBugs() []Bug {
 		Old:  "	if err == nil {\n		l.status.Applied, l.status.Failures = number, 0\n	} else {\n		l.status.Failures++\n	}\n",
 		New:  "	l.status.Applied, l.status.Failures = number, 0\n",
 		Test: Test{"agent/reconcile", "TestLoop"},
-		Why:  "What could not be put into force is not tried again.",
+		Why:  "What could not be applied is not tried again.",
 	}, {
 		Name: "reconcile-no-drift-repair", File: "agent/reconcile/loop.go",
 		Old:  "		case <-timer.C:\n			l.mu.Lock()\n			l.force = true\n			l.mu.Unlock()\n",

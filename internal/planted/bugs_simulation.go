@@ -43,7 +43,7 @@ func simulationBugs() []Bug {
 		Old:  "	if f.applied >= f.sent.Revision {\n		upTo = max(f.applied, f.checked)\n	}\n",
 		New:  "	upTo = max(f.applied, f.checked)\n",
 		Test: cutAndHeal,
-		Why:  "What was sent to a node counts as in force there: tasks are stopped that it still leads to.",
+		Why:  "What was sent to a node counts as applied there: tasks are stopped that it still leads to.",
 	}, {
 		Name: "cut-go-back-to-an-older-set", File: "agent/session/fold.go",
 		Old:  " && set.Revision < than.Revision\n",

@@ -56,7 +56,7 @@ func stateBugs() []Bug {
 		Old:  "n.Epoch != c.Epoch || c.Revision <= n.Applied {",
 		New:  "c.Revision <= n.Applied {",
 		Test: Test{dir, "TestAcknowledge"},
-		Why:  "What an agent had in force counts for its successor, which began with an older set.",
+		Why:  "What an agent had applied counts for its successor, which began with an older set.",
 	}, {
 		Name: "state-old-agent-reports", File: dir + "/apply_task.go",
 		Old:  "!ok || c.Epoch != 0 && c.Epoch != n.Epoch {",
