@@ -17,25 +17,28 @@ const volumesName = "volumes"
 // firstLookTimeout bounds the time by which a hanging containerd delays the daemon's start.
 const firstLookTimeout = 3 * time.Second
 
-// openContainerd returns the engine of this node after a first look. The engine is valid even with an error.
-func (c Config) openContainerd(ctx context.Context) (*containerd.Engine, error) {
+func firstLook(ctx context.Context, e *containerd.Engine) error {
 	ctx, cancel := context.WithTimeout(ctx, firstLookTimeout)
 	defer cancel()
+	return e.Look(ctx)
+}
+
+// newContainerd returns the engine of this node, which knows nothing before firstLook.
+func (c Config) newContainerd() *containerd.Engine {
 	if c.Containerd != "" {
 		c.Containerd = absolute(c.Containerd)
 	}
-	e := containerd.New(containerd.Config{
+	return containerd.New(containerd.Config{
 		Socket: c.Containerd, Cgroup: cgroup.Containers(c.DataDir),
 		Volumes:    filepath.Join(absolute(c.DataDir), volumesName),
 		Registries: containerd.Registries{Insecure: c.InsecureRegistries},
 	})
-	return e, e.Look(ctx)
 }
 
 func (c Config) containerdFacts(ctx context.Context) *doctor.Containerd {
-	e, err := c.openContainerd(ctx)
+	e := c.newContainerd()
 	defer e.Close()
-	if err != nil {
+	if err := firstLook(ctx, e); err != nil {
 		return &doctor.Containerd{Err: err.Error()}
 	}
 	return &doctor.Containerd{Version: e.Version()}

@@ -61,7 +61,8 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	d := &daemon{cfg: cfg, contacts: contacts, balancing: balancing, features: kernelFeatures(cfg.Logger), log: cfg.Logger, started: time.Now(), changed: make(chan struct{}, 1), agentSet: make(chan struct{})}
-	d.containers, _ = cfg.openContainerd(ctx) // the agent notices if it starts later
+	d.containers = cfg.newContainerd()
+	_ = firstLook(ctx, d.containers) // the agent notices if it starts later
 	defer d.containers.Close()
 	d.assigned = make(chan struct{}, 1)
 	if err := d.openLocal(); err != nil {

@@ -82,8 +82,9 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 		}
 		defer unlock()
 	}
-	containers, away := cfg.openContainerd(ctx)
+	containers := cfg.newContainerd()
 	defer containers.Close()
+	away := firstLook(ctx, containers)
 	r.Undone, err = agent.Reset(ctx, agent.Config{
 		RunDir: cfg.RunDir, CNIDir: cfg.cniDir(), Logger: cfg.Logger, Workloads: process.Policy{Containers: containers},
 	})
