@@ -16,13 +16,6 @@ func unlessZero[T comparable, M any](v T, m *M) *M {
 	return m
 }
 
-func optional[T any](p *T) *T {
-	if p == nil {
-		return nil
-	}
-	return new(*p)
-}
-
 func resourcesTo(r swarmnet.Resources) *pb.Resources {
 	return unlessZero(r, &pb.Resources{NanoCpus: r.NanoCPUs, MemoryBytes: r.MemoryBytes})
 }
@@ -40,8 +33,9 @@ func confinementTo(m *pb.TaskSpec, s swarmnet.TaskSpec) {
 		}
 	}
 	if p := s.Privileges; !p.IsZero() {
-		m.Privileges = &pb.Privileges{
-			CapAdd: words(p.CapAdd), CapDrop: words(p.CapDrop), NoNewPrivileges: optional(p.NoNewPrivileges),
+		m.Privileges = &pb.Privileges{CapAdd: words(p.CapAdd), CapDrop: words(p.CapDrop)}
+		if p.NoNewPrivileges != nil {
+			m.Privileges.NewPrivileges = &pb.Privileges_NoNewPrivileges{NoNewPrivileges: *p.NoNewPrivileges}
 		}
 	}
 	m.Ulimits = each(s.Ulimits, func(u swarmnet.Ulimit) *pb.Ulimit {
@@ -59,8 +53,9 @@ func (d *decoder) confinement(s *swarmnet.TaskSpec, m *pb.TaskSpec) {
 		Reservations: resourcesFrom(m.GetResources().GetReservations()),
 	}
 	if p := m.GetPrivileges(); p != nil {
-		s.Privileges = swarmnet.Privileges{
-			CapAdd: words(p.GetCapAdd()), CapDrop: words(p.GetCapDrop()), NoNewPrivileges: optional(p.NoNewPrivileges),
+		s.Privileges = swarmnet.Privileges{CapAdd: words(p.GetCapAdd()), CapDrop: words(p.GetCapDrop())}
+		if p.GetNewPrivileges() != nil {
+			s.Privileges.NoNewPrivileges = new(p.GetNoNewPrivileges())
 		}
 	}
 	s.Ulimits = each(m.GetUlimits(), func(u *pb.Ulimit) swarmnet.Ulimit {

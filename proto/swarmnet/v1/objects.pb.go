@@ -4320,10 +4320,14 @@ type Privileges struct {
 	CapAdd []string `protobuf:"bytes,1,rep,name=cap_add,json=capAdd,proto3" json:"cap_add,omitempty"`
 	// Capabilities to drop, or "ALL".
 	CapDrop []string `protobuf:"bytes,2,rep,name=cap_drop,json=capDrop,proto3" json:"cap_drop,omitempty"`
-	// Make set-user-id bits and file capabilities void. Absent: the node's default.
-	NoNewPrivileges *bool `protobuf:"varint,3,opt,name=no_new_privileges,json=noNewPrivileges,proto3,oneof" json:"no_new_privileges,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// This is a oneof, because the compiler in Debian's gRPC for Python does not know "optional".
+	//
+	// Types that are valid to be assigned to NewPrivileges:
+	//
+	//	*Privileges_NoNewPrivileges
+	NewPrivileges isPrivileges_NewPrivileges `protobuf_oneof:"new_privileges"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Privileges) Reset() {
@@ -4370,12 +4374,32 @@ func (x *Privileges) GetCapDrop() []string {
 	return nil
 }
 
+func (x *Privileges) GetNewPrivileges() isPrivileges_NewPrivileges {
+	if x != nil {
+		return x.NewPrivileges
+	}
+	return nil
+}
+
 func (x *Privileges) GetNoNewPrivileges() bool {
-	if x != nil && x.NoNewPrivileges != nil {
-		return *x.NoNewPrivileges
+	if x != nil {
+		if x, ok := x.NewPrivileges.(*Privileges_NoNewPrivileges); ok {
+			return x.NoNewPrivileges
+		}
 	}
 	return false
 }
+
+type isPrivileges_NewPrivileges interface {
+	isPrivileges_NewPrivileges()
+}
+
+type Privileges_NoNewPrivileges struct {
+	// Make set-user-id bits and file capabilities void. Absent: the node's default.
+	NoNewPrivileges bool `protobuf:"varint,3,opt,name=no_new_privileges,json=noNewPrivileges,proto3,oneof"`
+}
+
+func (*Privileges_NoNewPrivileges) isPrivileges_NewPrivileges() {}
 
 // Mount is a file system that only one task sees.
 type Mount struct {
@@ -6379,13 +6403,13 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06Ulimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04soft\x18\x02 \x01(\x03R\x04soft\x12\x12\n" +
-	"\x04hard\x18\x03 \x01(\x03R\x04hard\"\x87\x01\n" +
+	"\x04hard\x18\x03 \x01(\x03R\x04hard\"\x80\x01\n" +
 	"\n" +
 	"Privileges\x12\x17\n" +
 	"\acap_add\x18\x01 \x03(\tR\x06capAdd\x12\x19\n" +
-	"\bcap_drop\x18\x02 \x03(\tR\acapDrop\x12/\n" +
-	"\x11no_new_privileges\x18\x03 \x01(\bH\x00R\x0fnoNewPrivileges\x88\x01\x01B\x14\n" +
-	"\x12_no_new_privileges\"\xb1\x01\n" +
+	"\bcap_drop\x18\x02 \x03(\tR\acapDrop\x12,\n" +
+	"\x11no_new_privileges\x18\x03 \x01(\bH\x00R\x0fnoNewPrivilegesB\x10\n" +
+	"\x0enew_privileges\"\xb1\x01\n" +
 	"\x05Mount\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.swarmnet.v1.MountTypeR\x04type\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
@@ -6893,7 +6917,9 @@ func file_swarmnet_v1_objects_proto_init() {
 		return
 	}
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[34].OneofWrappers = []any{}
+	file_swarmnet_v1_objects_proto_msgTypes[34].OneofWrappers = []any{
+		(*Privileges_NoNewPrivileges)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
