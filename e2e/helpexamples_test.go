@@ -86,6 +86,7 @@ var exampleNeeds = map[string]string{
 	"start -ai":                   "s run -i --name shell -- sh",
 	"start db":                    "s stop db",
 	"stop $(":                     "box other -l tier=test",
+	"volume rm":                   "s ps -aq -f is-task=false | xargs -r swarmnet rm -f",
 	"wait":                        "s run -d --name job -- true",
 }
 
@@ -96,6 +97,8 @@ var (
 	terminalExample = regexp.MustCompile(` -it | attach | prune --filter`)
 	// changesWorld matches the commands after which exampleWorld must run again.
 	changesWorld = regexp.MustCompile(`(connect|create|kill|prune|rename|rm|run|stop)$`)
+	// imageExample matches the examples that need containerd.
+	imageExample = regexp.MustCompile(`--image |swarmnet (image|volume) `)
 	// membersExample matches the examples that change the members of the cluster.
 	membersExample = regexp.MustCompile(`^(cluster (init|join|leave|restore)|node (promote|demote|rm))$|^daemon`)
 )
@@ -144,7 +147,7 @@ func exampleScript(dir, line string) string {
 	return script + line
 }
 
-// TestE2EHelpExamples runs every example of every help text. Each must succeed.
+// TestE2EHelpExamples runs every example of every help text, except those with images. Each must succeed.
 func TestE2EHelpExamples(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -159,6 +162,7 @@ func TestE2EHelpExamples(t *testing.T) {
 		case membersExample.MatchString(p.command):
 			ofMembers = append(ofMembers, p.examples...)
 		default:
+			p.examples = slices.DeleteFunc(p.examples, imageExample.MatchString)
 			others = append(others, p)
 		}
 	}
@@ -188,6 +192,32 @@ func TestE2EHelpExamples(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestContainersOfHelpExamples runs the examples with images. One in a registry of the lab stands for the public ones.
+func TestContainersOfHelpExamples(t *testing.T) {
+	needContainers(t, "docker-registry", "openssl")
+	t.Parallel()
+	c, dir := managerWithWorkers(t, 0), exampleDir(t)
+	c.startContainerd("n1")
+	c.awaitContainerd("n1")
+	c.bash("n1", fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", c.DockerConfig("n1"), tlsRegistry,
+		c.startRegistries()))
+	c.logIn("n1", registryPassword)
+	const public = plainRegistry + "/public:1"
+	c.bash("n1", fmt.Sprintf("ctr images import --no-unpack %s; ctr images push --plain-http -u ann:%s %s %s",
+		whoamiArchive(t), registryPassword, public, whoamiImage))
+	shop := imageArchive(t, "docker.io/library/shop:1", appOf(t, "one"))
+	c.bash("n1", "gzip <"+shop+" >"+dir+"/shop.tar.gz")
+	named := regexp.MustCompile(`(--image|image pull) \S+`)
+	for _, p := range helpPages(t) {
+		for _, line := range p.examples {
+			if imageExample.MatchString(line) {
+				line = named.ReplaceAllString(line, "$1 "+tlsRegistry+"/public:1")
+				c.bash("n1", exampleScript(dir, strings.Replace(line, "docker save shop:1", "cat "+shop, 1)))
+			}
+		}
+	}
 }
 
 func membersExampleOnOwnLab(t *testing.T, line string) {
