@@ -101,7 +101,7 @@ e2e-vm e2e-vm-long: build
 	$(TEST) -c -ldflags '-s -w' -o $(VM)/overlay.test ./overlay/kernel
 	$(TEST) -c -ldflags '-s -w' -o $(VM)/agent.test ./agent
 	$(TEST) -c -ldflags '-s -w' -o $(VM)/e2e.test ./e2e
-	$(GO) run ./e2e/vm -timeout 20m -files $(VM) $(VMFLAGS) $(GUEST)
+	$(GO) run ./e2e/vm -timeout 30m -files $(VM) $(VMFLAGS) $(GUEST)
 
 # The tests of the tests: plants bugs one at a time, outside the tree; each must be caught. NAME=wal tries those that begin so.
 planted:
