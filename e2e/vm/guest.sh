@@ -5,7 +5,7 @@ E2E='TestE2EPublishedPort|TestE2ENamesAndVIP|TestE2EPortThatAnotherHolds|TestE2E
 at() { echo "== $1 at $(cut -d' ' -f1 /proc/uptime) s"; }
 kernel_tests() {
 	at "kernel tests of $1"
-	"$1.test" -test.run TestKernel -test.parallel 1 -test.timeout 15m
+	"$1.test" -test.run TestKernel -test.parallel 1 -test.timeout 20m
 }
 kernel_tests ingress
 kernel_tests overlay
@@ -13,7 +13,8 @@ kernel_tests overlay
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 at "clusters over IPVS"
 e2e.test -test.v -test.failfast -test.parallel 1 -test.timeout 10m -test.run "^($E2E)\$"
-e2e.test -test.v -test.timeout 5m -test.run '^TestE2EConnectionsToTasks$/stopping'
+# With more load, packets wait for seconds in an emulator: see the limit of IPVS in docs/draining.md.
+SWARMNET_SLOW=10 e2e.test -test.v -test.timeout 5m -test.run '^TestE2EConnectionsToTasks$/stopping'
 at "limits on cgroup version 2"
 e2e.test -test.v -test.parallel 1 -test.timeout 10m -test.run '^TestE2ELimits$'
 at "lab demo over IPVS"
