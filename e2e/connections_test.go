@@ -141,8 +141,7 @@ func (c cluster) stoppingTasks(t *testing.T) {
 	c.must("n1", "service", "create", "--name", "stops", "--replicas", "2", "--network", "app", "--publish", "8080:80", "--stop-grace-period", grace.String(), "--",
 		"sh", "-c", `trap "touch `+dir+`/$SWARMNET_TASK" TERM; setsid swarmnet whoami & while :; do wait; done`)
 	before := c.fullTasks("stops")
-	every := min(labtest.Patience(200*time.Millisecond), grace/5).String()
-	held := c.start(lab.Outside, "probe", "hold", "--count", "12", "--every", every, "--duration", "1h", "--timeout", clientTimeout, web("n1"))
+	held := c.start(lab.Outside, "probe", "hold", "--count", "12", "--every", "200ms", "--duration", "1h", "--timeout", clientTimeout, web("n1"))
 	load := c.load(150, web("n1"), web("n2"), web("n3"))
 	labtest.Eventually(t, "each held connection to have been used twice", func() error {
 		if n := strings.Count(held.text(), "\n"); n < 24 {
