@@ -13,8 +13,7 @@ kernel_tests overlay
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 at "clusters over IPVS"
 e2e.test -test.v -test.failfast -test.parallel 1 -test.timeout 10m -test.run "^($E2E)\$"
-# With more load, packets wait for seconds in an emulator: see the limit of IPVS in docs/draining.md.
-SWARMNET_SLOW=10 e2e.test -test.v -test.timeout 5m -test.run '^TestE2EConnectionsToTasks$/stopping'
+e2e.test -test.v -test.timeout 5m -test.run '^TestE2EConnectionsToTasks$/stopping'
 at "limits on cgroup version 2"
 e2e.test -test.v -test.parallel 1 -test.timeout 10m -test.run '^TestE2ELimits$'
 at "lab demo over IPVS"
