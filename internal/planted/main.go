@@ -57,15 +57,15 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 			verdicts[i] = l.try(ctx, b)
 		})
 	}
-	caught := 0
+	var missed []string
 	for i, b := range chosen { // in the order of the list
 		<-done[i]
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		v := verdicts[i]
-		if v.caught {
-			caught++
+		if !v.caught {
+			missed = append(missed, b.Name+" ("+v.word+")")
 		}
 		fmt.Fprintf(out, "%-10s %-32s %s\n", v.word, b.Name, b.Test)
 		if *verbose || !v.caught {
@@ -75,9 +75,9 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 			}
 		}
 	}
-	fmt.Fprintf(out, "%d of %d planted bugs are caught (%s)\n", caught, len(chosen), time.Since(begin).Round(time.Second))
-	if caught < len(chosen) {
-		return fmt.Errorf("%d bugs are not caught: write a test that fails with them, or bring the list up to date", len(chosen)-caught)
+	fmt.Fprintf(out, "%d of %d planted bugs are caught (%s)\n", len(chosen)-len(missed), len(chosen), time.Since(begin).Round(time.Second))
+	if len(missed) > 0 {
+		return fmt.Errorf("%s: write a test that fails with them, or bring the list up to date", strings.Join(missed, ", "))
 	}
 	return nil
 }
