@@ -16,6 +16,7 @@ func (a *app) probeCmd() *cobra.Command {
 	write := func(v any) error { return json.NewEncoder(a.stdout).Encode(v) }
 	var (
 		count, port  int
+		most         int
 		octets, pace int64
 		rate         float64
 		duration     time.Duration
@@ -29,9 +30,10 @@ func (a *app) probeCmd() *cobra.Command {
 	load := &cobra.Command{Use: "load URL…", Args: atLeast("URL"), RunE: func(cmd *cobra.Command, args []string) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), duration)
 		defer cancel()
-		return probe.Load(ctx, a.stdout, args, rate, timeout)
+		return probe.Load(ctx, a.stdout, args, rate, most, timeout)
 	}}
 	load.Flags().Float64Var(&rate, "rate", 100, "requests a second")
+	load.Flags().IntVar(&most, "most", 0, "pause while this many requests are unanswered; 0: never")
 	load.Flags().DurationVar(&duration, "duration", time.Minute, "how long")
 	var (
 		parallel  int

@@ -137,12 +137,13 @@ func (c cluster) stoppingTasks(t *testing.T) {
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	const grace = 5 * time.Second
+	grace := labtest.Patience(5 * time.Second)
 	c.must("n1", "service", "create", "--name", "stops", "--replicas", "2", "--network", "app", "--publish", "8080:80", "--stop-grace-period", grace.String(), "--",
 		"sh", "-c", `trap "touch `+dir+`/$SWARMNET_TASK" TERM; setsid swarmnet whoami & while :; do wait; done`)
 	before := c.fullTasks("stops")
-	held := c.start(lab.Outside, "probe", "hold", "--count", "12", "--every", "200ms", "--duration", "1h", "--timeout", clientTimeout, web("n1"))
-	load := c.load(150, web("n1"), web("n2"), web("n3"))
+	held := c.start(lab.Outside, "probe", "hold", "--count", "12", "--every", labtest.Patience(200*time.Millisecond).String(), "--duration", "1h", "--timeout", clientTimeout, web("n1"))
+	// Without a bound, queues grow on a slow machine until clients repeat their SYN: see docs/draining.md.
+	load := c.load(150, "--most=3", web("n1"), web("n2"), web("n3"))
 	labtest.Eventually(t, "each held connection to have been used twice", func() error {
 		if n := strings.Count(held.text(), "\n"); n < 24 {
 			return fmt.Errorf("%d requests", n)
@@ -190,14 +191,11 @@ func (c cluster) stoppingTasks(t *testing.T) {
 	var broken probe.Reply
 	labtest.Eventually(t, "the connections of the stopped task to break", func() error {
 		kept = 0
-		had := map[string]bool{}
 		for _, r := range lines[probe.Reply](t, whole(held.text())) {
 			switch {
-			case r.At.Before(signalled):
-				had[r.Answer.Client] = true
-			case r.Answer.Task == victim:
+			case r.Answer.Task == victim && r.At.After(signalled):
 				kept++
-			case r.Err != "" || !had[r.Answer.Client]:
+			case r.Err != "":
 				broken = r
 				return nil
 			}

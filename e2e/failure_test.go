@@ -67,10 +67,10 @@ func (b *background) finish(t *testing.T) string {
 }
 
 // load opens rate new connections a second (see labtest.Load) to the URLs in turn, until the test asks for the
-// replies. It returns once requests are answered.
-func (c cluster) load(rate int, urls ...string) *load {
+// replies. args has the URLs and further flags of `probe load`. It returns once requests are answered.
+func (c cluster) load(rate int, args ...string) *load {
 	c.t.Helper()
-	l := &load{c, c.start(lab.Outside, append([]string{"probe", "load", "--rate", strconv.Itoa(labtest.Load(rate)), "--duration", "1h", "--timeout", clientTimeout}, urls...)...)}
+	l := &load{c, c.start(lab.Outside, append([]string{"probe", "load", "--rate", strconv.Itoa(labtest.Load(rate)), "--duration", "1h", "--timeout", clientTimeout}, args...)...)}
 	l.row(time.Time{}, labtest.Load(rate))
 	return l
 }

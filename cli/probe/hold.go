@@ -1,6 +1,9 @@
 package probe
 
 import (
+	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -22,9 +25,9 @@ func Hold(ctx context.Context, w io.Writer, url string, count int, every, timeou
 	defer wg.Wait()
 	for range count {
 		wg.Go(func() {
-			d := &net.Dialer{Timeout: timeout, KeepAlive: -1}
-			c := &http.Client{Timeout: timeout, Transport: &http.Transport{DialContext: d.DialContext}}
-			defer c.CloseIdleConnections()
+			held := &heldConn{timeout: timeout}
+			defer held.close()
+			c := &http.Client{Transport: held}
 			tick := time.NewTicker(every)
 			defer tick.Stop()
 			for {
@@ -41,4 +44,48 @@ func Hold(ctx context.Context, w io.Writer, url string, count int, every, timeou
 		})
 	}
 	return nil
+}
+
+// heldConn sends requests over one connection, and opens the next only after a request has failed. http.Transport would
+// hide a broken connection by repeating the request, and it closes sound connections when the machine is busy.
+type heldConn struct {
+	timeout time.Duration
+	conn    net.Conn
+}
+
+func (h *heldConn) RoundTrip(req *http.Request) (resp *http.Response, err error) {
+	defer func() {
+		if err != nil {
+			h.close()
+		}
+	}()
+	if h.conn == nil {
+		d := net.Dialer{Timeout: h.timeout, KeepAlive: -1}
+		addr := net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), "80"))
+		if h.conn, err = d.DialContext(req.Context(), "tcp", addr); err != nil {
+			return nil, err
+		}
+	}
+	if err := h.conn.SetDeadline(time.Now().Add(h.timeout)); err != nil {
+		return nil, err
+	}
+	if err := req.Write(h.conn); err != nil {
+		return nil, err
+	}
+	if resp, err = http.ReadResponse(bufio.NewReader(h.conn), req); err != nil {
+		return nil, err
+	}
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return nil, err
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
+}
+
+func (h *heldConn) close() {
+	if h.conn != nil {
+		h.conn.Close()
+		h.conn = nil
+	}
 }

@@ -8,32 +8,40 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// Load sends requests to the URLs in turn, at a constant rate that does not depend on the replies, until ctx ends. It
-// writes each Reply as a line of JSON, and returns when every request has ended.
-func Load(ctx context.Context, w io.Writer, urls []string, rate float64, timeout time.Duration) error {
+// Load sends requests to the URLs in turn, at a constant rate, until ctx ends. If most is above 0, it pauses while that
+// many are unanswered. It writes each Reply as a line of JSON, and returns when every request has ended.
+func Load(ctx context.Context, w io.Writer, urls []string, rate float64, most int, timeout time.Duration) error {
 	if rate <= 0 || len(urls) == 0 {
 		return fmt.Errorf("a rate above 0 and a URL are wanted")
 	}
 	var (
-		mu  sync.Mutex
-		wg  sync.WaitGroup
-		enc = json.NewEncoder(w)
-		c   = client(timeout, 0)
+		mu   sync.Mutex
+		wg   sync.WaitGroup
+		open atomic.Int64
+		enc  = json.NewEncoder(w)
+		c    = client(timeout, 0)
 	)
 	defer wg.Wait()
 	tick := time.NewTicker(time.Duration(float64(time.Second) / rate))
 	defer tick.Stop()
-	for i := 0; ; i++ {
+	for i := 0; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 		}
+		if most > 0 && open.Load() >= int64(most) {
+			continue
+		}
+		open.Add(1)
 		url := urls[i%len(urls)]
+		i++
 		wg.Go(func() {
+			defer open.Add(-1)
 			r := Ask(context.WithoutCancel(ctx), c, url) // the last requests may finish
 			mu.Lock()
 			defer mu.Unlock()
