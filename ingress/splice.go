@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"cmp"
+	"net/netip"
 	"reflect"
 	"slices"
 
@@ -80,6 +81,20 @@ func (p Port) Equal(q Port) bool {
 func (v VIP) Equal(w VIP) bool {
 	return v.Addr == w.Addr && v.Service == w.Service &&
 		ordered.EqualLists(v.Backends, w.Backends) && ordered.EqualLists(v.Draining, w.Draining) && ordered.EqualLists(v.Lost, w.Lost)
+}
+
+// Within reports whether v has backends and w differs from it only by tasks that are new or have become ready, or
+// whether both are equal.
+func (v VIP) Within(w VIP) bool {
+	without := func(a, b []netip.Addr) []netip.Addr {
+		rest, _ := ordered.Differ(a, b, netip.Addr.Compare)
+		return rest
+	}
+	left := len(without(v.Backends, w.Backends)) + len(without(without(v.Draining, w.Draining), w.Backends))
+	if left == 0 && len(v.Backends) > 0 {
+		v.Backends, v.Draining = w.Backends, w.Draining
+	}
+	return v.Equal(w)
 }
 
 // Equal reports whether two meshes are equal. It is fast if they share memory.

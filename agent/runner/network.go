@@ -31,6 +31,8 @@ type network struct {
 	loop   *reconcile.Loop[netWant]
 	cancel context.CancelFunc
 	ended  chan struct{}
+	wanted atomic.Pointer[netWant]
+	news   chan struct{} // wanted has been set
 
 	stale       atomic.Bool // the sandbox or the fabric has changed since the last check
 	ensured     netWant     // the last state that was applied, at ensuredAt
@@ -48,6 +50,7 @@ type network struct {
 func newNetwork(ctx context.Context, all *Runners, id swarmnet.TaskID, label string, appliedAt *atomic.Int64, changed func()) *network {
 	ctx, cancel := context.WithCancel(ctx)
 	n := &network{all: all, cfg: all.cfg, cancel: cancel, ended: make(chan struct{}), appliedAt: appliedAt}
+	n.news = make(chan struct{}, 1)
 	var was reconcile.Status
 	n.loop = reconcile.New(reconcile.Config[netWant]{
 		Name: "sandbox " + swarmnet.ShortID(id), Apply: n.apply, Slot: n.slot, Equal: func(a, b netWant) bool { return a.change == b.change },
@@ -157,6 +160,13 @@ func (n *network) refresh() {
 	n.loop.Kick()
 }
 
+// set replaces the desired state and returns its number in the loop.
+func (n *network) set(w netWant) uint64 {
+	n.wanted.Store(&w)
+	defer signal(n.news)
+	return n.loop.Set(w)
+}
+
 func (n *network) note(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -181,24 +191,5 @@ func (n *network) stop() {
 	if n != nil {
 		n.cancel()
 		<-n.ended
-	}
-}
-
-// slot waits for a free slot. New sandboxes share their slots with other starts, and updates have separate ones, so
-// that neither delays the other.
-func (n *network) slot(ctx context.Context) (func(), error) {
-	if n.ensuredAt.IsZero() {
-		return slot(ctx, n.all.starts)
-	}
-	return slot(ctx, n.all.updates)
-}
-
-// slot waits for one of the few slots for expensive work.
-func slot(ctx context.Context, places chan struct{}) (release func(), err error) {
-	select {
-	case places <- struct{}{}:
-		return func() { <-places }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
 }

@@ -144,9 +144,11 @@ func (r *runner) label() string {
 	return swarmnet.PartSandbox(name)
 }
 
-func (r *runner) poke() {
+func (r *runner) poke() { signal(r.wake) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case r.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -50,9 +50,7 @@ func (s *shim) runContainer() error {
 	if err != nil {
 		return err
 	}
-	gc := debug.SetGCPercent(400) // the start allocates much, once
 	k, err := containerd.Start(*s.spec.Container, f.theirs)
-	debug.SetGCPercent(gc)
 	closeAll(f.theirs[:])
 	if err != nil {
 		s.end(failureCode(err), err.Error())
@@ -70,6 +68,7 @@ func (s *shim) runContainer() error {
 	s.running(k.PID)
 	s.mu.Unlock()
 	debug.FreeOSMemory()
+	debug.SetGCPercent(littleGarbage)
 
 	k.Wait()
 	s.mu.Lock()

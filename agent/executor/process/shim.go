@@ -54,6 +54,9 @@ type shim struct {
 	inside    map[execKey]*containerd.Process // the commands of exec in it
 }
 
+// littleGarbage is the GOGC of a shim. It allocates almost nothing, so a small heap is more important than speed.
+const littleGarbage = 20
+
 // ShimMain runs a shim. args are the arguments after ShimArg. The working directory must be that of the task. It
 // returns the exit status.
 func ShimMain(args []string) int {
@@ -75,7 +78,11 @@ func ShimMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "swarmnet shim: only the daemon starts a shim; use `swarmnet run` or `swarmnet service create`")
 		return 2
 	}
-	debug.SetGCPercent(20)                                     // it allocates almost nothing, so a small heap is more important than speed
+	if ofContainer {
+		debug.SetGCPercent(400) // its start allocates much, once
+	} else {
+		debug.SetGCPercent(littleGarbage)
+	}
 	if err := timerslack.Set(timerslack.Default); err != nil { // the workload must not inherit the daemon's value
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}

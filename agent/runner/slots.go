@@ -1,0 +1,60 @@
+package runner
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet/ingress"
+)
+
+// maxYield bounds the time for which the update of a sandbox waits for the starts of others.
+const maxYield = 10 * time.Second
+
+// slot waits for one of the few slots for expensive work.
+func slot(ctx context.Context, places chan struct{}) (release func(), err error) {
+	select {
+	case places <- struct{}{}:
+		return func() { <-places }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// slot waits for a free slot. New sandboxes share their slots with other starts. Updates have separate ones, so that
+// starts do not delay the urgent ones.
+func (n *network) slot(ctx context.Context) (func(), error) {
+	if n.ensuredAt.IsZero() {
+		return slot(ctx, n.all.starts)
+	}
+	if len(n.all.starts) == cap(n.all.starts) {
+		n.yield(ctx)
+	}
+	return slot(ctx, n.all.updates)
+}
+
+// yield waits behind the queued starts until the update becomes urgent. Each started task is a new backend in every
+// sandbox of its network, so n starts would otherwise cause up to n² updates.
+func (n *network) yield(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxYield)
+	defer cancel()
+	for !n.urgent() {
+		select {
+		case <-n.news:
+		case n.all.starts <- struct{}{}:
+			<-n.all.starts
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// urgent reports whether connections of the sandbox may fail until its next update. Kernel events do not count: on a
+// busy node, those of our own update arrive late and would cause the next one.
+func (n *network) urgent() bool {
+	have, want := n.ensured, n.wanted.Load()
+	return !slices.EqualFunc(have.vips, want.vips, ingress.VIP.Within) ||
+		!slices.Equal(have.gone.Addrs, want.gone.Addrs) || !reflect.DeepEqual(have.sandbox, want.sandbox)
+}
