@@ -41,7 +41,9 @@ func TestStepIsTheWholeDifference(t *testing.T) {
 		}
 		other := twoNodes()
 		delete(other.Nodes, "n2")
-		if _, _, ok := Step(from, draw("other", other)); ok {
+		without := draw("other", other)
+		without.Members = from.Members // as if it had only left the ingress network
+		if _, _, ok := Step(from, without); ok {
 			t.Fatal("that a node has gone is no endpoint's change")
 		}
 	})

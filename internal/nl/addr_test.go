@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/kerneltest"
@@ -14,6 +15,14 @@ import (
 // When AddAddr returns, an IPv6 address is local, although the kernel does this with a delay.
 func TestKernelAddressIsOwnAtOnce(t *testing.T) {
 	kerneltest.Require(t, kerneltest.IPv6)
+	var wg sync.WaitGroup
+	for range 8 { // the delay grows when namespaces compete for the kernel's lock
+		wg.Go(func() { t.Run("namespace", addsAndAsks) })
+	}
+	wg.Wait()
+}
+
+func addsAndAsks(t *testing.T) {
 	ns := kerneltest.NewNamespace(t)
 	ns.With(func(c *nl.Conn) error {
 		if err := c.AddVeth(1500, nl.Veth{Name: "eth0"}, nl.Veth{Name: "peer"}); err != nil {

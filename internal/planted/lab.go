@@ -44,6 +44,7 @@ func newLab(ctx context.Context) (*lab, error) {
 func (l *lab) close() { os.RemoveAll(l.tmp) }
 
 const (
+	runs        = 5 // at most, because some bugs are races that do not show each time
 	testTimeout = 2 * time.Minute
 	allTimeout  = 6 * time.Minute // includes the build
 )
@@ -57,7 +58,10 @@ func (l *lab) try(ctx context.Context, b Bug) verdict {
 	if v := l.check(ctx, b.Test); !v.caught {
 		return v
 	}
-	out, err := l.test(ctx, b.Test, "-overlay="+overlay, "-count=1", "-failfast")
+	var out string
+	for run := 0; run < runs && err == nil; run++ {
+		out, err = l.test(ctx, b.Test, "-overlay="+overlay, "-count=1", "-failfast")
+	}
 	switch {
 	case strings.Contains(out, "[build failed]") || strings.Contains(out, "[setup failed]"):
 		return verdict{"BROKEN", false, "it does not compile:\n" + out}
