@@ -70,6 +70,10 @@ type Cluster struct {
 	// GossipKeys are the valid keys. The first one encrypts outgoing messages.
 	GossipKeys []GossipKey
 	CA         CA
+	// Autolock is set if a manager needs the unlock key after each start.
+	Autolock bool
+	// UnlockKeys are the last unlock keys, the newest first. Managers that were off may still use a former one.
+	UnlockKeys []string
 	// Epoch increases with each restore and each --force-new-cluster. Messages of an older epoch are refused.
 	Epoch uint64
 	// FeatureLevel is the highest feature level that all managers have supported at the same time. They may store data
@@ -87,4 +91,12 @@ func (c Cluster) Token(r Role) (JoinToken, bool) {
 		}
 	}
 	return JoinToken{}, false
+}
+
+// UnlockKey returns the key that seals the managers' keys on their disks, or "" if autolock is off.
+func (c Cluster) UnlockKey() string {
+	if !c.Autolock || len(c.UnlockKeys) == 0 {
+		return ""
+	}
+	return c.UnlockKeys[0]
 }

@@ -85,6 +85,8 @@ func (d *decoding) command(m *pb.Command) Command {
 	case *pb.Command_UpdateClusterVersion:
 		u := c.UpdateClusterVersion
 		return UpdateCluster{got[swarmnet.ClusterSpec](d)(wire.ClusterSpecFromProto(u.GetSpec())), u.GetVersion()}
+	case *pb.Command_SetUnlockKey:
+		return SetUnlockKey{c.SetUnlockKey}
 	case *pb.Command_SetTokens:
 		return SetTokens{d.cluster(&pb.Cluster{Tokens: c.SetTokens.GetTokens()}).Tokens}
 	case *pb.Command_SetGossipKeys:

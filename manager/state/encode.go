@@ -81,6 +81,8 @@ func encodeCommand(c Command) (*pb.Command, error) {
 			break
 		}
 		m.Command = &pb.Command_UpdateCluster{UpdateCluster: wire.ClusterSpecToProto(c.Spec)}
+	case SetUnlockKey:
+		m.Command = &pb.Command_SetUnlockKey{SetUnlockKey: c.Key}
 	case SetTokens:
 		m.Command = &pb.Command_SetTokens{SetTokens: &pb.SetTokens{Tokens: wire.ClusterToProto(swarmnet.Cluster{Tokens: c.Tokens}).GetTokens()}}
 	case SetGossipKeys:

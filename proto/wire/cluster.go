@@ -63,6 +63,7 @@ func gossipKeyFrom(m *pb.GossipKey) swarmnet.GossipKey {
 func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 	return &pb.Cluster{
 		Id: string(c.ID), Meta: metaTo(c.Meta), Spec: ClusterSpecToProto(c.Spec),
+		Autolock: c.Autolock, UnlockKeys: words(c.UnlockKeys),
 		Tokens: each(c.Tokens, func(t swarmnet.JoinToken) *pb.JoinToken {
 			return &pb.JoinToken{Role: RoleToProto(t.Role), SecretHash: octets(t.SecretHash), Secret: t.Secret}
 		}),
@@ -72,9 +73,10 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 	}
 }
 
-// RedactedClusterToProto converts a cluster without its tokens, gossip keys and root key.
+// RedactedClusterToProto converts a cluster without its tokens, gossip keys, unlock keys and root key.
 func RedactedClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 	c.Tokens, c.GossipKeys, c.CA.RootKey = nil, nil, nil
+	c.UnlockKeys = nil
 	return ClusterToProto(c)
 }
 
@@ -83,6 +85,7 @@ func ClusterFromProto(m *pb.Cluster) (swarmnet.Cluster, error) { return decode((
 func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
 	return swarmnet.Cluster{
 		ID: swarmnet.ClusterID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.clusterSpec(m.GetSpec()),
+		Autolock: m.GetAutolock(), UnlockKeys: words(m.GetUnlockKeys()),
 		Tokens: each(m.GetTokens(), func(t *pb.JoinToken) swarmnet.JoinToken {
 			return swarmnet.JoinToken{Role: d.role(t.GetRole()), SecretHash: octets(t.GetSecretHash()), Secret: t.GetSecret()}
 		}),

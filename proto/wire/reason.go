@@ -21,6 +21,7 @@ const (
 	ReasonNotReady       = "NOT_READY"
 	ReasonNeedsForce     = "NEEDS_FORCE"
 	ReasonNoQuorum       = "NO_QUORUM"
+	ReasonLocked         = "LOCKED"
 )
 
 // reasonOf has the reasons of errors that only have a code.

@@ -174,7 +174,9 @@ type Certificate struct {
 	// UDP port of VXLAN. Only set for JoinRequest.preview.
 	DataPathPort uint32 `protobuf:"varint,7,opt,name=data_path_port,json=dataPathPort,proto3" json:"data_path_port,omitempty"`
 	// VNI of the ingress network, or 0 if there is none. Only set for JoinRequest.preview.
-	IngressVni    uint32 `protobuf:"varint,8,opt,name=ingress_vni,json=ingressVni,proto3" json:"ingress_vni,omitempty"`
+	IngressVni uint32 `protobuf:"varint,8,opt,name=ingress_vni,json=ingressVni,proto3" json:"ingress_vni,omitempty"`
+	// Unlock key. Only Join sets it, for a manager of a cluster with autolock.
+	UnlockKey     string `protobuf:"bytes,30,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -265,6 +267,13 @@ func (x *Certificate) GetIngressVni() uint32 {
 	return 0
 }
 
+func (x *Certificate) GetUnlockKey() string {
+	if x != nil {
+		return x.UnlockKey
+	}
+	return ""
+}
+
 var File_swarmnet_v1_ca_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_ca_proto_rawDesc = "" +
@@ -278,7 +287,7 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\rfeature_level\x18\x05 \x01(\rR\ffeatureLevel\x12\x18\n" +
 	"\apreview\x18\x06 \x01(\bR\apreview\" \n" +
 	"\fRenewRequest\x12\x10\n" +
-	"\x03csr\x18\x01 \x01(\fR\x03csr\"\xf7\x01\n" +
+	"\x03csr\x18\x01 \x01(\fR\x03csr\"\x96\x02\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x17\n" +
@@ -289,7 +298,9 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\bmanagers\x18\x06 \x03(\tR\bmanagers\x12$\n" +
 	"\x0edata_path_port\x18\a \x01(\rR\fdataPathPort\x12\x1f\n" +
 	"\vingress_vni\x18\b \x01(\rR\n" +
-	"ingressVni2\xd8\x01\n" +
+	"ingressVni\x12\x1d\n" +
+	"\n" +
+	"unlock_key\x18\x1e \x01(\tR\tunlockKey2\xd8\x01\n" +
 	"\x02CA\x12C\n" +
 	"\x04Join\x12\x18.swarmnet.v1.JoinRequest\x1a\x18.swarmnet.v1.Certificate\"\a\x8a\xb5\x18\x03\x01\x02\x03\x12D\n" +
 	"\x05Renew\x12\x19.swarmnet.v1.RenewRequest\x1a\x18.swarmnet.v1.Certificate\"\x06\x8a\xb5\x18\x02\x02\x03\x12G\n" +

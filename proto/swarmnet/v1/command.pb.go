@@ -99,6 +99,7 @@ type Command struct {
 	//	*Command_SetGossipKeys
 	//	*Command_RaiseLevel
 	//	*Command_UpdateClusterVersion
+	//	*Command_SetUnlockKey
 	//	*Command_CreateNode
 	//	*Command_UpdateNode
 	//	*Command_SetNodeRole
@@ -227,6 +228,15 @@ func (x *Command) GetUpdateClusterVersion() *UpdateCluster {
 		}
 	}
 	return nil
+}
+
+func (x *Command) GetSetUnlockKey() string {
+	if x != nil {
+		if x, ok := x.Command.(*Command_SetUnlockKey); ok {
+			return x.SetUnlockKey
+		}
+	}
+	return ""
 }
 
 func (x *Command) GetCreateNode() *Node {
@@ -565,6 +575,11 @@ type Command_UpdateClusterVersion struct {
 	UpdateClusterVersion *UpdateCluster `protobuf:"bytes,6,opt,name=update_cluster_version,json=updateClusterVersion,proto3,oneof"`
 }
 
+type Command_SetUnlockKey struct {
+	// Empty: autolock is turned off.
+	SetUnlockKey string `protobuf:"bytes,90,opt,name=set_unlock_key,json=setUnlockKey,proto3,oneof"`
+}
+
 type Command_CreateNode struct {
 	CreateNode *Node `protobuf:"bytes,10,opt,name=create_node,json=createNode,proto3,oneof"`
 }
@@ -713,6 +728,8 @@ func (*Command_SetGossipKeys) isCommand_Command() {}
 func (*Command_RaiseLevel) isCommand_Command() {}
 
 func (*Command_UpdateClusterVersion) isCommand_Command() {}
+
+func (*Command_SetUnlockKey) isCommand_Command() {}
 
 func (*Command_CreateNode) isCommand_Command() {}
 
@@ -2990,7 +3007,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
-	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\"\xe4\x13\n" +
+	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\"\x92\x14\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -2999,7 +3016,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fset_gossip_keys\x18\x04 \x01(\v2\x1a.swarmnet.v1.SetGossipKeysH\x00R\rsetGossipKeys\x12'\n" +
 	"\vraise_level\x18\x05 \x01(\rB\x04\x90\xb5\x18\x01H\x00R\n" +
 	"raiseLevel\x12X\n" +
-	"\x16update_cluster_version\x18\x06 \x01(\v2\x1a.swarmnet.v1.UpdateClusterB\x04\x90\xb5\x18\x02H\x00R\x14updateClusterVersion\x124\n" +
+	"\x16update_cluster_version\x18\x06 \x01(\v2\x1a.swarmnet.v1.UpdateClusterB\x04\x90\xb5\x18\x02H\x00R\x14updateClusterVersion\x12,\n" +
+	"\x0eset_unlock_key\x18Z \x01(\tB\x04\x90\xb5\x18\x03H\x00R\fsetUnlockKey\x124\n" +
 	"\vcreate_node\x18\n" +
 	" \x01(\v2\x11.swarmnet.v1.NodeH\x00R\n" +
 	"createNode\x12:\n" +
@@ -3359,6 +3377,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_SetGossipKeys)(nil),
 		(*Command_RaiseLevel)(nil),
 		(*Command_UpdateClusterVersion)(nil),
+		(*Command_SetUnlockKey)(nil),
 		(*Command_CreateNode)(nil),
 		(*Command_UpdateNode)(nil),
 		(*Command_SetNodeRole)(nil),

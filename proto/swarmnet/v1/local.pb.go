@@ -349,7 +349,9 @@ type InitRequest struct {
 	// HOST[:PORT] at which other nodes reach this one. Empty: the daemon's --advertise-addr.
 	AdvertiseAddr string `protobuf:"bytes,3,opt,name=advertise_addr,json=advertiseAddr,proto3" json:"advertise_addr,omitempty"`
 	// Whether the node gets tasks.
-	Availability  Availability `protobuf:"varint,4,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
+	Availability Availability `protobuf:"varint,4,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
+	// Turn autolock on. The response has the unlock key.
+	Autolock      bool `protobuf:"varint,5,opt,name=autolock,proto3" json:"autolock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -412,6 +414,13 @@ func (x *InitRequest) GetAvailability() Availability {
 	return Availability_AVAILABILITY_UNSPECIFIED
 }
 
+func (x *InitRequest) GetAutolock() bool {
+	if x != nil {
+		return x.Autolock
+	}
+	return false
+}
+
 type InitResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of this node.
@@ -422,6 +431,8 @@ type InitResponse struct {
 	ManagerToken string `protobuf:"bytes,3,opt,name=manager_token,json=managerToken,proto3" json:"manager_token,omitempty"`
 	// HOST:PORT at which other nodes reach this one.
 	AdvertiseAddr string `protobuf:"bytes,4,opt,name=advertise_addr,json=advertiseAddr,proto3" json:"advertise_addr,omitempty"`
+	// Unlock key. Empty: autolock is off.
+	UnlockKey     string `protobuf:"bytes,5,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -480,6 +491,13 @@ func (x *InitResponse) GetManagerToken() string {
 func (x *InitResponse) GetAdvertiseAddr() string {
 	if x != nil {
 		return x.AdvertiseAddr
+	}
+	return ""
+}
+
+func (x *InitResponse) GetUnlockKey() string {
+	if x != nil {
+		return x.UnlockKey
 	}
 	return ""
 }
@@ -700,6 +718,87 @@ func (*LeaveResponse) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{11}
 }
 
+type UnlockRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unlock key. See the service Autolock.
+	UnlockKey     string `protobuf:"bytes,1,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlockRequest) Reset() {
+	*x = UnlockRequest{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlockRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlockRequest) ProtoMessage() {}
+
+func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlockRequest.ProtoReflect.Descriptor instead.
+func (*UnlockRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *UnlockRequest) GetUnlockKey() string {
+	if x != nil {
+		return x.UnlockKey
+	}
+	return ""
+}
+
+type UnlockResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlockResponse) Reset() {
+	*x = UnlockResponse{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlockResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlockResponse) ProtoMessage() {}
+
+func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlockResponse.ProtoReflect.Descriptor instead.
+func (*UnlockResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{13}
+}
+
 type InfoRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -708,7 +807,7 @@ type InfoRequest struct {
 
 func (x *InfoRequest) Reset() {
 	*x = InfoRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -720,7 +819,7 @@ func (x *InfoRequest) String() string {
 func (*InfoRequest) ProtoMessage() {}
 
 func (x *InfoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -733,7 +832,7 @@ func (x *InfoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoRequest.ProtoReflect.Descriptor instead.
 func (*InfoRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{14}
 }
 
 // InfoResponse describes a node. Outside a cluster, the fields about the cluster are empty.
@@ -751,7 +850,8 @@ type InfoResponse struct {
 	Features []string `protobuf:"bytes,5,rep,name=features,proto3" json:"features,omitempty"`
 	// Load balancer for services: "nft", or "ipvs" and its scheduler.
 	Balancer string `protobuf:"bytes,6,opt,name=balancer,proto3" json:"balancer,omitempty"`
-	// Membership: "inactive" (in no cluster), "pending" (no data from a manager yet), "active" or "error".
+	// Membership: "inactive" (in no cluster), "pending" (no data from a manager yet), "active", "locked" (see
+	// Unlock) or "error".
 	State string `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
 	// Problem with the membership, or empty.
 	Error string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
@@ -792,13 +892,17 @@ type InfoResponse struct {
 	// Names of the managers that keep feature_level below highest_feature_level, because they do not answer or do not
 	// allow a higher one. Only the leader knows them; the list is empty on other nodes.
 	FeatureLevelHeldBy []string `protobuf:"bytes,26,rep,name=feature_level_held_by,json=featureLevelHeldBy,proto3" json:"feature_level_held_by,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The key of this node is sealed on its disk with an unlock key.
+	Autolock bool `protobuf:"varint,30,opt,name=autolock,proto3" json:"autolock,omitempty"`
+	// The unlock key has not been given since the start. A worker goes on without it.
+	Locked        bool `protobuf:"varint,31,opt,name=locked,proto3" json:"locked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InfoResponse) Reset() {
 	*x = InfoResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +914,7 @@ func (x *InfoResponse) String() string {
 func (*InfoResponse) ProtoMessage() {}
 
 func (x *InfoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +927,7 @@ func (x *InfoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoResponse.ProtoReflect.Descriptor instead.
 func (*InfoResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InfoResponse) GetVersion() string {
@@ -1008,6 +1112,20 @@ func (x *InfoResponse) GetFeatureLevelHeldBy() []string {
 	return nil
 }
 
+func (x *InfoResponse) GetAutolock() bool {
+	if x != nil {
+		return x.Autolock
+	}
+	return false
+}
+
+func (x *InfoResponse) GetLocked() bool {
+	if x != nil {
+		return x.Locked
+	}
+	return false
+}
+
 type LogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reference to a sandbox or task of this node.
@@ -1026,7 +1144,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1156,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1169,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LogsRequest) GetTask() string {
@@ -1104,7 +1222,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1234,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1247,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LogChunk) GetData() []byte {
@@ -1165,7 +1283,7 @@ type CreateSandboxRequest struct {
 
 func (x *CreateSandboxRequest) Reset() {
 	*x = CreateSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1295,7 @@ func (x *CreateSandboxRequest) String() string {
 func (*CreateSandboxRequest) ProtoMessage() {}
 
 func (x *CreateSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1308,7 @@ func (x *CreateSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSandboxRequest.ProtoReflect.Descriptor instead.
 func (*CreateSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CreateSandboxRequest) GetSpec() *SandboxSpec {
@@ -1217,7 +1335,7 @@ type ListSandboxesRequest struct {
 
 func (x *ListSandboxesRequest) Reset() {
 	*x = ListSandboxesRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1347,7 @@ func (x *ListSandboxesRequest) String() string {
 func (*ListSandboxesRequest) ProtoMessage() {}
 
 func (x *ListSandboxesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1360,7 @@ func (x *ListSandboxesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSandboxesRequest.ProtoReflect.Descriptor instead.
 func (*ListSandboxesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListSandboxesRequest) GetAll() bool {
@@ -1262,7 +1380,7 @@ type ListSandboxesResponse struct {
 
 func (x *ListSandboxesResponse) Reset() {
 	*x = ListSandboxesResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1392,7 @@ func (x *ListSandboxesResponse) String() string {
 func (*ListSandboxesResponse) ProtoMessage() {}
 
 func (x *ListSandboxesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1405,7 @@ func (x *ListSandboxesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSandboxesResponse.ProtoReflect.Descriptor instead.
 func (*ListSandboxesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListSandboxesResponse) GetSandboxes() []*Sandbox {
@@ -1311,7 +1429,7 @@ type StopSandboxRequest struct {
 
 func (x *StopSandboxRequest) Reset() {
 	*x = StopSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1323,7 +1441,7 @@ func (x *StopSandboxRequest) String() string {
 func (*StopSandboxRequest) ProtoMessage() {}
 
 func (x *StopSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1336,7 +1454,7 @@ func (x *StopSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopSandboxRequest.ProtoReflect.Descriptor instead.
 func (*StopSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StopSandboxRequest) GetRef() string {
@@ -1372,7 +1490,7 @@ type SignalSandboxRequest struct {
 
 func (x *SignalSandboxRequest) Reset() {
 	*x = SignalSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1502,7 @@ func (x *SignalSandboxRequest) String() string {
 func (*SignalSandboxRequest) ProtoMessage() {}
 
 func (x *SignalSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1515,7 @@ func (x *SignalSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalSandboxRequest.ProtoReflect.Descriptor instead.
 func (*SignalSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SignalSandboxRequest) GetRef() string {
@@ -1426,7 +1544,7 @@ type RenameSandboxRequest struct {
 
 func (x *RenameSandboxRequest) Reset() {
 	*x = RenameSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1556,7 @@ func (x *RenameSandboxRequest) String() string {
 func (*RenameSandboxRequest) ProtoMessage() {}
 
 func (x *RenameSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1569,7 @@ func (x *RenameSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameSandboxRequest.ProtoReflect.Descriptor instead.
 func (*RenameSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RenameSandboxRequest) GetRef() string {
@@ -1478,7 +1596,7 @@ type TopResponse struct {
 
 func (x *TopResponse) Reset() {
 	*x = TopResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1608,7 @@ func (x *TopResponse) String() string {
 func (*TopResponse) ProtoMessage() {}
 
 func (x *TopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1621,7 @@ func (x *TopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopResponse.ProtoReflect.Descriptor instead.
 func (*TopResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TopResponse) GetProcesses() []*Process {
@@ -1524,7 +1642,7 @@ type StatsRequest struct {
 
 func (x *StatsRequest) Reset() {
 	*x = StatsRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1654,7 @@ func (x *StatsRequest) String() string {
 func (*StatsRequest) ProtoMessage() {}
 
 func (x *StatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1667,7 @@ func (x *StatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsRequest.ProtoReflect.Descriptor instead.
 func (*StatsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StatsRequest) GetRefs() []string {
@@ -1570,7 +1688,7 @@ type StatsResponse struct {
 
 func (x *StatsResponse) Reset() {
 	*x = StatsResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1700,7 @@ func (x *StatsResponse) String() string {
 func (*StatsResponse) ProtoMessage() {}
 
 func (x *StatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1713,7 @@ func (x *StatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsResponse.ProtoReflect.Descriptor instead.
 func (*StatsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StatsResponse) GetSandboxes() []*SandboxStats {
@@ -1632,7 +1750,7 @@ type SandboxStats struct {
 
 func (x *SandboxStats) Reset() {
 	*x = SandboxStats{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1762,7 @@ func (x *SandboxStats) String() string {
 func (*SandboxStats) ProtoMessage() {}
 
 func (x *SandboxStats) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1775,7 @@ func (x *SandboxStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxStats.ProtoReflect.Descriptor instead.
 func (*SandboxStats) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SandboxStats) GetId() string {
@@ -1746,7 +1864,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1758,7 +1876,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1771,7 +1889,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Process) GetPid() int32 {
@@ -1835,7 +1953,7 @@ type RemoveSandboxRequest struct {
 
 func (x *RemoveSandboxRequest) Reset() {
 	*x = RemoveSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1965,7 @@ func (x *RemoveSandboxRequest) String() string {
 func (*RemoveSandboxRequest) ProtoMessage() {}
 
 func (x *RemoveSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1978,7 @@ func (x *RemoveSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSandboxRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RemoveSandboxRequest) GetRef() string {
@@ -1885,7 +2003,7 @@ type RemoveSandboxResponse struct {
 
 func (x *RemoveSandboxResponse) Reset() {
 	*x = RemoveSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2015,7 @@ func (x *RemoveSandboxResponse) String() string {
 func (*RemoveSandboxResponse) ProtoMessage() {}
 
 func (x *RemoveSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2028,7 @@ func (x *RemoveSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSandboxResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{30}
 }
 
 type ConnectNetworkRequest struct {
@@ -1925,7 +2043,7 @@ type ConnectNetworkRequest struct {
 
 func (x *ConnectNetworkRequest) Reset() {
 	*x = ConnectNetworkRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1937,7 +2055,7 @@ func (x *ConnectNetworkRequest) String() string {
 func (*ConnectNetworkRequest) ProtoMessage() {}
 
 func (x *ConnectNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1950,7 +2068,7 @@ func (x *ConnectNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectNetworkRequest.ProtoReflect.Descriptor instead.
 func (*ConnectNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ConnectNetworkRequest) GetSandbox() string {
@@ -1982,7 +2100,7 @@ type DisconnectNetworkRequest struct {
 
 func (x *DisconnectNetworkRequest) Reset() {
 	*x = DisconnectNetworkRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2112,7 @@ func (x *DisconnectNetworkRequest) String() string {
 func (*DisconnectNetworkRequest) ProtoMessage() {}
 
 func (x *DisconnectNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2125,7 @@ func (x *DisconnectNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectNetworkRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DisconnectNetworkRequest) GetSandbox() string {
@@ -2048,7 +2166,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +2178,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +2191,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ExecRequest) GetMessage() isExecRequest_Message {
@@ -2192,7 +2310,7 @@ type ExecStart struct {
 
 func (x *ExecStart) Reset() {
 	*x = ExecStart{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2322,7 @@ func (x *ExecStart) String() string {
 func (*ExecStart) ProtoMessage() {}
 
 func (x *ExecStart) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2335,7 @@ func (x *ExecStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecStart.ProtoReflect.Descriptor instead.
 func (*ExecStart) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ExecStart) GetRef() string {
@@ -2289,7 +2407,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2419,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2432,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WindowSize) GetRows() uint32 {
@@ -2346,7 +2464,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2476,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2489,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ExecResponse) GetMessage() isExecResponse_Message {
@@ -2447,7 +2565,7 @@ type ExecExit struct {
 
 func (x *ExecExit) Reset() {
 	*x = ExecExit{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2577,7 @@ func (x *ExecExit) String() string {
 func (*ExecExit) ProtoMessage() {}
 
 func (x *ExecExit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2590,7 @@ func (x *ExecExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecExit.ProtoReflect.Descriptor instead.
 func (*ExecExit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ExecExit) GetCode() int32 {
@@ -2511,7 +2629,7 @@ type AdoptSandboxRequest struct {
 
 func (x *AdoptSandboxRequest) Reset() {
 	*x = AdoptSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2641,7 @@ func (x *AdoptSandboxRequest) String() string {
 func (*AdoptSandboxRequest) ProtoMessage() {}
 
 func (x *AdoptSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2654,7 @@ func (x *AdoptSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptSandboxRequest.ProtoReflect.Descriptor instead.
 func (*AdoptSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AdoptSandboxRequest) GetOwner() string {
@@ -2598,7 +2716,7 @@ type AdoptSandboxResponse struct {
 
 func (x *AdoptSandboxResponse) Reset() {
 	*x = AdoptSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2610,7 +2728,7 @@ func (x *AdoptSandboxResponse) String() string {
 func (*AdoptSandboxResponse) ProtoMessage() {}
 
 func (x *AdoptSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2623,7 +2741,7 @@ func (x *AdoptSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptSandboxResponse.ProtoReflect.Descriptor instead.
 func (*AdoptSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AdoptSandboxResponse) GetSandbox() *Sandbox {
@@ -2667,7 +2785,7 @@ type ReleaseSandboxRequest struct {
 
 func (x *ReleaseSandboxRequest) Reset() {
 	*x = ReleaseSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2679,7 +2797,7 @@ func (x *ReleaseSandboxRequest) String() string {
 func (*ReleaseSandboxRequest) ProtoMessage() {}
 
 func (x *ReleaseSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2692,7 +2810,7 @@ func (x *ReleaseSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSandboxRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseSandboxRequest) GetOwner() string {
@@ -2718,7 +2836,7 @@ type ReleaseSandboxResponse struct {
 
 func (x *ReleaseSandboxResponse) Reset() {
 	*x = ReleaseSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +2848,7 @@ func (x *ReleaseSandboxResponse) String() string {
 func (*ReleaseSandboxResponse) ProtoMessage() {}
 
 func (x *ReleaseSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +2861,7 @@ func (x *ReleaseSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSandboxResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{41}
 }
 
 var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
@@ -2767,18 +2885,21 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x14\n" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\"\xc2\x01\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\"\xde\x01\n" +
 	"\vInitRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x1f\n" +
 	"\vlisten_addr\x18\x02 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
 	"\x0eadvertise_addr\x18\x03 \x01(\tR\radvertiseAddr\x12=\n" +
-	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\"\x96\x01\n" +
+	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12\x1a\n" +
+	"\bautolock\x18\x05 \x01(\bR\bautolock\"\xb5\x01\n" +
 	"\fInitResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fworker_token\x18\x02 \x01(\tR\vworkerToken\x12#\n" +
 	"\rmanager_token\x18\x03 \x01(\tR\fmanagerToken\x12%\n" +
-	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\"\xcb\x01\n" +
+	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12\x1d\n" +
+	"\n" +
+	"unlock_key\x18\x05 \x01(\tR\tunlockKey\"\xcb\x01\n" +
 	"\x12JoinClusterRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x18\n" +
 	"\aremotes\x18\x02 \x03(\tR\aremotes\x12\x1f\n" +
@@ -2791,8 +2912,12 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\"$\n" +
 	"\fLeaveRequest\x12\x14\n" +
 	"\x05force\x18\x01 \x01(\bR\x05force\"\x0f\n" +
-	"\rLeaveResponse\"\r\n" +
-	"\vInfoRequest\"\xd2\x06\n" +
+	"\rLeaveResponse\".\n" +
+	"\rUnlockRequest\x12\x1d\n" +
+	"\n" +
+	"unlock_key\x18\x01 \x01(\tR\tunlockKey\"\x10\n" +
+	"\x0eUnlockResponse\"\r\n" +
+	"\vInfoRequest\"\x86\a\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -2823,7 +2948,9 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\fbalancer_why\x18\x17 \x01(\tR\vbalancerWhy\x12#\n" +
 	"\rfeature_level\x18\x18 \x01(\rR\ffeatureLevel\x122\n" +
 	"\x15highest_feature_level\x18\x19 \x01(\rR\x13highestFeatureLevel\x121\n" +
-	"\x15feature_level_held_by\x18\x1a \x03(\tR\x12featureLevelHeldBy\"\xb1\x01\n" +
+	"\x15feature_level_held_by\x18\x1a \x03(\tR\x12featureLevelHeldBy\x12\x1a\n" +
+	"\bautolock\x18\x1e \x01(\bR\bautolock\x12\x16\n" +
+	"\x06locked\x18\x1f \x01(\bR\x06locked\"\xb1\x01\n" +
 	"\vLogsRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
@@ -2933,11 +3060,12 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\xe4\x12\n" +
+	"\x16ReleaseSandboxResponse2\xae\x13\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
-	"\x05Leave\x12\x19.swarmnet.v1.LeaveRequest\x1a\x1a.swarmnet.v1.LeaveResponse\"\x05\x8a\xb5\x18\x01\x04\x12B\n" +
+	"\x05Leave\x12\x19.swarmnet.v1.LeaveRequest\x1a\x1a.swarmnet.v1.LeaveResponse\"\x05\x8a\xb5\x18\x01\x04\x12H\n" +
+	"\x06Unlock\x12\x1a.swarmnet.v1.UnlockRequest\x1a\x1b.swarmnet.v1.UnlockResponse\"\x05\x8a\xb5\x18\x01\x04\x12B\n" +
 	"\x04Info\x12\x18.swarmnet.v1.InfoRequest\x1a\x19.swarmnet.v1.InfoResponse\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
 	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
 	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
@@ -2981,7 +3109,7 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_local_proto_rawDescData
 }
 
-var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DiffRequest)(nil),              // 0: swarmnet.v1.DiffRequest
 	(*DoctorRequest)(nil),            // 1: swarmnet.v1.DoctorRequest
@@ -2995,145 +3123,149 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*JoinClusterResponse)(nil),      // 9: swarmnet.v1.JoinClusterResponse
 	(*LeaveRequest)(nil),             // 10: swarmnet.v1.LeaveRequest
 	(*LeaveResponse)(nil),            // 11: swarmnet.v1.LeaveResponse
-	(*InfoRequest)(nil),              // 12: swarmnet.v1.InfoRequest
-	(*InfoResponse)(nil),             // 13: swarmnet.v1.InfoResponse
-	(*LogsRequest)(nil),              // 14: swarmnet.v1.LogsRequest
-	(*LogChunk)(nil),                 // 15: swarmnet.v1.LogChunk
-	(*CreateSandboxRequest)(nil),     // 16: swarmnet.v1.CreateSandboxRequest
-	(*ListSandboxesRequest)(nil),     // 17: swarmnet.v1.ListSandboxesRequest
-	(*ListSandboxesResponse)(nil),    // 18: swarmnet.v1.ListSandboxesResponse
-	(*StopSandboxRequest)(nil),       // 19: swarmnet.v1.StopSandboxRequest
-	(*SignalSandboxRequest)(nil),     // 20: swarmnet.v1.SignalSandboxRequest
-	(*RenameSandboxRequest)(nil),     // 21: swarmnet.v1.RenameSandboxRequest
-	(*TopResponse)(nil),              // 22: swarmnet.v1.TopResponse
-	(*StatsRequest)(nil),             // 23: swarmnet.v1.StatsRequest
-	(*StatsResponse)(nil),            // 24: swarmnet.v1.StatsResponse
-	(*SandboxStats)(nil),             // 25: swarmnet.v1.SandboxStats
-	(*Process)(nil),                  // 26: swarmnet.v1.Process
-	(*RemoveSandboxRequest)(nil),     // 27: swarmnet.v1.RemoveSandboxRequest
-	(*RemoveSandboxResponse)(nil),    // 28: swarmnet.v1.RemoveSandboxResponse
-	(*ConnectNetworkRequest)(nil),    // 29: swarmnet.v1.ConnectNetworkRequest
-	(*DisconnectNetworkRequest)(nil), // 30: swarmnet.v1.DisconnectNetworkRequest
-	(*ExecRequest)(nil),              // 31: swarmnet.v1.ExecRequest
-	(*ExecStart)(nil),                // 32: swarmnet.v1.ExecStart
-	(*WindowSize)(nil),               // 33: swarmnet.v1.WindowSize
-	(*ExecResponse)(nil),             // 34: swarmnet.v1.ExecResponse
-	(*ExecExit)(nil),                 // 35: swarmnet.v1.ExecExit
-	(*AdoptSandboxRequest)(nil),      // 36: swarmnet.v1.AdoptSandboxRequest
-	(*AdoptSandboxResponse)(nil),     // 37: swarmnet.v1.AdoptSandboxResponse
-	(*ReleaseSandboxRequest)(nil),    // 38: swarmnet.v1.ReleaseSandboxRequest
-	(*ReleaseSandboxResponse)(nil),   // 39: swarmnet.v1.ReleaseSandboxResponse
-	(*ClusterSpec)(nil),              // 40: swarmnet.v1.ClusterSpec
-	(Availability)(0),                // 41: swarmnet.v1.Availability
-	(Role)(0),                        // 42: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),      // 43: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 44: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),              // 45: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                  // 46: swarmnet.v1.Sandbox
-	(*NetworkAttachment)(nil),        // 47: swarmnet.v1.NetworkAttachment
-	(*Endpoint)(nil),                 // 48: swarmnet.v1.Endpoint
-	(*CreateNetworkRequest)(nil),     // 49: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 50: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 51: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 52: swarmnet.v1.EventsRequest
-	(*Network)(nil),                  // 53: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 54: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 55: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 56: swarmnet.v1.Event
-	(*NodeDiff)(nil),                 // 57: swarmnet.v1.NodeDiff
+	(*UnlockRequest)(nil),            // 12: swarmnet.v1.UnlockRequest
+	(*UnlockResponse)(nil),           // 13: swarmnet.v1.UnlockResponse
+	(*InfoRequest)(nil),              // 14: swarmnet.v1.InfoRequest
+	(*InfoResponse)(nil),             // 15: swarmnet.v1.InfoResponse
+	(*LogsRequest)(nil),              // 16: swarmnet.v1.LogsRequest
+	(*LogChunk)(nil),                 // 17: swarmnet.v1.LogChunk
+	(*CreateSandboxRequest)(nil),     // 18: swarmnet.v1.CreateSandboxRequest
+	(*ListSandboxesRequest)(nil),     // 19: swarmnet.v1.ListSandboxesRequest
+	(*ListSandboxesResponse)(nil),    // 20: swarmnet.v1.ListSandboxesResponse
+	(*StopSandboxRequest)(nil),       // 21: swarmnet.v1.StopSandboxRequest
+	(*SignalSandboxRequest)(nil),     // 22: swarmnet.v1.SignalSandboxRequest
+	(*RenameSandboxRequest)(nil),     // 23: swarmnet.v1.RenameSandboxRequest
+	(*TopResponse)(nil),              // 24: swarmnet.v1.TopResponse
+	(*StatsRequest)(nil),             // 25: swarmnet.v1.StatsRequest
+	(*StatsResponse)(nil),            // 26: swarmnet.v1.StatsResponse
+	(*SandboxStats)(nil),             // 27: swarmnet.v1.SandboxStats
+	(*Process)(nil),                  // 28: swarmnet.v1.Process
+	(*RemoveSandboxRequest)(nil),     // 29: swarmnet.v1.RemoveSandboxRequest
+	(*RemoveSandboxResponse)(nil),    // 30: swarmnet.v1.RemoveSandboxResponse
+	(*ConnectNetworkRequest)(nil),    // 31: swarmnet.v1.ConnectNetworkRequest
+	(*DisconnectNetworkRequest)(nil), // 32: swarmnet.v1.DisconnectNetworkRequest
+	(*ExecRequest)(nil),              // 33: swarmnet.v1.ExecRequest
+	(*ExecStart)(nil),                // 34: swarmnet.v1.ExecStart
+	(*WindowSize)(nil),               // 35: swarmnet.v1.WindowSize
+	(*ExecResponse)(nil),             // 36: swarmnet.v1.ExecResponse
+	(*ExecExit)(nil),                 // 37: swarmnet.v1.ExecExit
+	(*AdoptSandboxRequest)(nil),      // 38: swarmnet.v1.AdoptSandboxRequest
+	(*AdoptSandboxResponse)(nil),     // 39: swarmnet.v1.AdoptSandboxResponse
+	(*ReleaseSandboxRequest)(nil),    // 40: swarmnet.v1.ReleaseSandboxRequest
+	(*ReleaseSandboxResponse)(nil),   // 41: swarmnet.v1.ReleaseSandboxResponse
+	(*ClusterSpec)(nil),              // 42: swarmnet.v1.ClusterSpec
+	(Availability)(0),                // 43: swarmnet.v1.Availability
+	(Role)(0),                        // 44: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),      // 45: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 46: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),              // 47: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                  // 48: swarmnet.v1.Sandbox
+	(*NetworkAttachment)(nil),        // 49: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                 // 50: swarmnet.v1.Endpoint
+	(*CreateNetworkRequest)(nil),     // 51: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),      // 52: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                // 53: swarmnet.v1.ObjectRef
+	(*EventsRequest)(nil),            // 54: swarmnet.v1.EventsRequest
+	(*Network)(nil),                  // 55: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 56: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 57: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 58: swarmnet.v1.Event
+	(*NodeDiff)(nil),                 // 59: swarmnet.v1.NodeDiff
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
-	40, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	41, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
-	41, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
-	42, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
-	42, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
-	43, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
-	44, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	44, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	44, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
-	45, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	46, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
-	43, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
-	26, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
-	25, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
-	44, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
-	43, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
-	44, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	43, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	47, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	32, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
-	33, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
-	33, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
-	35, // 23: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	45, // 24: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	46, // 25: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
-	48, // 26: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	42, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	43, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
+	43, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
+	44, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
+	44, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
+	45, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
+	46, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	46, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	46, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
+	47, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	48, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
+	45, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
+	28, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
+	27, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
+	46, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	45, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	46, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	45, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	49, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	34, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
+	35, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
+	35, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
+	37, // 23: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
+	47, // 24: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	48, // 25: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
+	50, // 26: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
 	6,  // 27: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
 	8,  // 28: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
 	10, // 29: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
-	12, // 30: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	49, // 31: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	50, // 32: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	51, // 33: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	51, // 34: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	16, // 35: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	17, // 36: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	51, // 37: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	51, // 38: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	19, // 39: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	19, // 40: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	20, // 41: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	21, // 42: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	23, // 43: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	51, // 44: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	31, // 45: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	27, // 46: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	36, // 47: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	38, // 48: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	51, // 49: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	29, // 50: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	30, // 51: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	31, // 52: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	52, // 53: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	14, // 54: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	1,  // 55: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 56: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 57: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	7,  // 58: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 59: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 60: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 61: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	53, // 62: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	54, // 63: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	53, // 64: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	55, // 65: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	46, // 66: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	18, // 67: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	46, // 68: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	46, // 69: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	46, // 70: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	46, // 71: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	46, // 72: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	46, // 73: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	24, // 74: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	22, // 75: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	34, // 76: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	28, // 77: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	37, // 78: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	39, // 79: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	46, // 80: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	46, // 81: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	46, // 82: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	34, // 83: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	56, // 84: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	15, // 85: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	2,  // 86: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	57, // 87: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 88: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	58, // [58:89] is the sub-list for method output_type
-	27, // [27:58] is the sub-list for method input_type
+	12, // 30: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
+	14, // 31: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
+	51, // 32: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	52, // 33: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	53, // 34: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	53, // 35: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	18, // 36: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	19, // 37: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	53, // 38: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	53, // 39: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	21, // 40: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	21, // 41: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	22, // 42: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	23, // 43: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	25, // 44: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	53, // 45: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	33, // 46: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	29, // 47: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	38, // 48: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	40, // 49: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	53, // 50: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	31, // 51: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	32, // 52: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	33, // 53: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	54, // 54: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 55: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	1,  // 56: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 57: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 58: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	7,  // 59: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 60: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 61: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 62: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 63: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	55, // 64: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	56, // 65: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	55, // 66: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	57, // 67: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	48, // 68: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	20, // 69: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	48, // 70: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	48, // 71: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	48, // 72: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	48, // 73: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	48, // 74: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	48, // 75: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	26, // 76: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	24, // 77: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	36, // 78: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	30, // 79: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	39, // 80: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	41, // 81: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	48, // 82: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	48, // 83: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	48, // 84: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	36, // 85: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	58, // 86: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 87: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	2,  // 88: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	59, // 89: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 90: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	59, // [59:91] is the sub-list for method output_type
+	27, // [27:59] is the sub-list for method input_type
 	27, // [27:27] is the sub-list for extension type_name
 	27, // [27:27] is the sub-list for extension extendee
 	0,  // [0:27] is the sub-list for field type_name
@@ -3147,14 +3279,14 @@ func file_swarmnet_v1_local_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_control_proto_init()
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_local_proto_msgTypes[31].OneofWrappers = []any{
+	file_swarmnet_v1_local_proto_msgTypes[33].OneofWrappers = []any{
 		(*ExecRequest_Start)(nil),
 		(*ExecRequest_Stdin)(nil),
 		(*ExecRequest_CloseStdin)(nil),
 		(*ExecRequest_Resize)(nil),
 		(*ExecRequest_Signal)(nil),
 	}
-	file_swarmnet_v1_local_proto_msgTypes[34].OneofWrappers = []any{
+	file_swarmnet_v1_local_proto_msgTypes[36].OneofWrappers = []any{
 		(*ExecResponse_Stdout)(nil),
 		(*ExecResponse_Stderr)(nil),
 		(*ExecResponse_Exit)(nil),
@@ -3165,7 +3297,7 @@ func file_swarmnet_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_local_proto_rawDesc), len(file_swarmnet_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,6 +22,7 @@ const (
 	Local_Init_FullMethodName              = "/swarmnet.v1.Local/Init"
 	Local_JoinCluster_FullMethodName       = "/swarmnet.v1.Local/JoinCluster"
 	Local_Leave_FullMethodName             = "/swarmnet.v1.Local/Leave"
+	Local_Unlock_FullMethodName            = "/swarmnet.v1.Local/Unlock"
 	Local_Info_FullMethodName              = "/swarmnet.v1.Local/Info"
 	Local_CreateNetwork_FullMethodName     = "/swarmnet.v1.Local/CreateNetwork"
 	Local_ListNetworks_FullMethodName      = "/swarmnet.v1.Local/ListNetworks"
@@ -71,6 +72,8 @@ type LocalClient interface {
 	JoinCluster(ctx context.Context, in *JoinClusterRequest, opts ...grpc.CallOption) (*JoinClusterResponse, error)
 	// Leave removes this node from its cluster. The cluster's tasks on the node end.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
+	// Unlock starts the manager of a locked node. It returns INVALID_ARGUMENT for a wrong key.
+	Unlock(ctx context.Context, in *UnlockRequest, opts ...grpc.CallOption) (*UnlockResponse, error)
 	// Info describes this node and its membership.
 	Info(ctx context.Context, in *InfoRequest, opts ...grpc.CallOption) (*InfoResponse, error)
 	// CreateNetwork creates a network that exists only on this node, with the driver bridge, macvlan or cni.
@@ -174,6 +177,16 @@ func (c *localClient) Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LeaveResponse)
 	err := c.cc.Invoke(ctx, Local_Leave_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *localClient) Unlock(ctx context.Context, in *UnlockRequest, opts ...grpc.CallOption) (*UnlockResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UnlockResponse)
+	err := c.cc.Invoke(ctx, Local_Unlock_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -512,6 +525,8 @@ type LocalServer interface {
 	JoinCluster(context.Context, *JoinClusterRequest) (*JoinClusterResponse, error)
 	// Leave removes this node from its cluster. The cluster's tasks on the node end.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
+	// Unlock starts the manager of a locked node. It returns INVALID_ARGUMENT for a wrong key.
+	Unlock(context.Context, *UnlockRequest) (*UnlockResponse, error)
 	// Info describes this node and its membership.
 	Info(context.Context, *InfoRequest) (*InfoResponse, error)
 	// CreateNetwork creates a network that exists only on this node, with the driver bridge, macvlan or cni.
@@ -599,6 +614,9 @@ func (UnimplementedLocalServer) JoinCluster(context.Context, *JoinClusterRequest
 }
 func (UnimplementedLocalServer) Leave(context.Context, *LeaveRequest) (*LeaveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Leave not implemented")
+}
+func (UnimplementedLocalServer) Unlock(context.Context, *UnlockRequest) (*UnlockResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Unlock not implemented")
 }
 func (UnimplementedLocalServer) Info(context.Context, *InfoRequest) (*InfoResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Info not implemented")
@@ -755,6 +773,24 @@ func _Local_Leave_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(LocalServer).Leave(ctx, req.(*LeaveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Local_Unlock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UnlockRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).Unlock(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_Unlock_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).Unlock(ctx, req.(*UnlockRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1238,6 +1274,10 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Leave",
 			Handler:    _Local_Leave_Handler,
+		},
+		{
+			MethodName: "Unlock",
+			Handler:    _Local_Unlock_Handler,
 		},
 		{
 			MethodName: "Info",

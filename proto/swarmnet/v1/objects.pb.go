@@ -5235,7 +5235,11 @@ type Cluster struct {
 	// used during an upgrade. 0 means 1.
 	FeatureLevel uint32 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	// Revision in which spec was last changed. 0: it is not known.
-	SpecUpdated   uint64 `protobuf:"varint,9,opt,name=spec_updated,json=specUpdated,proto3" json:"spec_updated,omitempty"`
+	SpecUpdated uint64 `protobuf:"varint,9,opt,name=spec_updated,json=specUpdated,proto3" json:"spec_updated,omitempty"`
+	// A manager needs the unlock key after each start. See the service Autolock.
+	Autolock bool `protobuf:"varint,30,opt,name=autolock,proto3" json:"autolock,omitempty"`
+	// The last unlock keys, the newest first. Responses and events leave them out.
+	UnlockKeys    []string `protobuf:"bytes,31,rep,name=unlock_keys,json=unlockKeys,proto3" json:"unlock_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5331,6 +5335,20 @@ func (x *Cluster) GetSpecUpdated() uint64 {
 		return x.SpecUpdated
 	}
 	return 0
+}
+
+func (x *Cluster) GetAutolock() bool {
+	if x != nil {
+		return x.Autolock
+	}
+	return false
+}
+
+func (x *Cluster) GetUnlockKeys() []string {
+	if x != nil {
+		return x.UnlockKeys
+	}
+	return nil
 }
 
 // ClusterView is the part of Cluster that every node gets from its manager.
@@ -6482,7 +6500,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x14CertificateAuthority\x12\x1b\n" +
 	"\troot_cert\x18\x01 \x01(\fR\brootCert\x12\x19\n" +
 	"\broot_key\x18\x02 \x01(\fR\arootKey\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\tR\x06digest\"\xfc\x02\n" +
+	"\x06digest\x18\x03 \x01(\tR\x06digest\"\xc5\x03\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -6493,7 +6511,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x02ca\x18\x06 \x01(\v2!.swarmnet.v1.CertificateAuthorityR\x02ca\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12-\n" +
 	"\rfeature_level\x18\b \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12+\n" +
-	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xdf\x03\n" +
+	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12 \n" +
+	"\bautolock\x18\x1e \x01(\bB\x04\x90\xb5\x18\x03R\bautolock\x12%\n" +
+	"\vunlock_keys\x18\x1f \x03(\tB\x04\x90\xb5\x18\x03R\n" +
+	"unlockKeys\"\xdf\x03\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +

@@ -583,7 +583,9 @@ type JoinGroupResponse struct {
 	RaftId  uint64        `protobuf:"varint,1,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
 	Members []*RaftMember `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	// HOST:PORT of the leader.
-	LeaderAddr    string `protobuf:"bytes,3,opt,name=leader_addr,json=leaderAddr,proto3" json:"leader_addr,omitempty"`
+	LeaderAddr string `protobuf:"bytes,3,opt,name=leader_addr,json=leaderAddr,proto3" json:"leader_addr,omitempty"`
+	// Unlock key. Empty: autolock is off.
+	UnlockKey     string `protobuf:"bytes,4,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -635,6 +637,13 @@ func (x *JoinGroupResponse) GetMembers() []*RaftMember {
 func (x *JoinGroupResponse) GetLeaderAddr() string {
 	if x != nil {
 		return x.LeaderAddr
+	}
+	return ""
+}
+
+func (x *JoinGroupResponse) GetUnlockKey() string {
+	if x != nil {
+		return x.UnlockKey
 	}
 	return ""
 }
@@ -761,12 +770,14 @@ const file_swarmnet_v1_raft_proto_rawDesc = "" +
 	"\aremoved\x18\x02 \x03(\x04R\aremoved\"?\n" +
 	"\x10JoinGroupRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\tR\x04addr\"\x80\x01\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\"\x9f\x01\n" +
 	"\x11JoinGroupResponse\x12\x17\n" +
 	"\araft_id\x18\x01 \x01(\x04R\x06raftId\x121\n" +
 	"\amembers\x18\x02 \x03(\v2\x17.swarmnet.v1.RaftMemberR\amembers\x12\x1f\n" +
 	"\vleader_addr\x18\x03 \x01(\tR\n" +
-	"leaderAddr\",\n" +
+	"leaderAddr\x12\x1d\n" +
+	"\n" +
+	"unlock_key\x18\x04 \x01(\tR\tunlockKey\",\n" +
 	"\x11LeaveGroupRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x14\n" +
 	"\x12LeaveGroupResponse2\xb3\x01\n" +

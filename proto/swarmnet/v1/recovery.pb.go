@@ -94,7 +94,9 @@ type RecoveryResponse struct {
 	// Names of the nodes that were managers before and are workers now.
 	FormerManagers []string `protobuf:"bytes,7,rep,name=former_managers,json=formerManagers,proto3" json:"former_managers,omitempty"`
 	// Directory with the manager's previous log. Empty after Restore.
-	FormerLog     string `protobuf:"bytes,8,opt,name=former_log,json=formerLog,proto3" json:"former_log,omitempty"`
+	FormerLog string `protobuf:"bytes,8,opt,name=former_log,json=formerLog,proto3" json:"former_log,omitempty"`
+	// Unlock key. Empty: autolock is off.
+	UnlockKey     string `protobuf:"bytes,9,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -181,6 +183,13 @@ func (x *RecoveryResponse) GetFormerManagers() []string {
 func (x *RecoveryResponse) GetFormerLog() string {
 	if x != nil {
 		return x.FormerLog
+	}
+	return ""
+}
+
+func (x *RecoveryResponse) GetUnlockKey() string {
+	if x != nil {
+		return x.UnlockKey
 	}
 	return ""
 }
@@ -602,7 +611,7 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\x16ForceNewClusterRequest\x12\x1f\n" +
 	"\vlisten_addr\x18\x01 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
-	"\x0eadvertise_addr\x18\x02 \x01(\tR\radvertiseAddr\"\xb7\x02\n" +
+	"\x0eadvertise_addr\x18\x02 \x01(\tR\radvertiseAddr\"\xd6\x02\n" +
 	"\x10RecoveryResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fworker_token\x18\x02 \x01(\tR\vworkerToken\x12#\n" +
@@ -613,7 +622,9 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\x06damage\x18\x06 \x01(\tR\x06damage\x12'\n" +
 	"\x0fformer_managers\x18\a \x03(\tR\x0eformerManagers\x12\x1d\n" +
 	"\n" +
-	"former_log\x18\b \x01(\tR\tformerLog\"[\n" +
+	"former_log\x18\b \x01(\tR\tformerLog\x12\x1d\n" +
+	"\n" +
+	"unlock_key\x18\t \x01(\tR\tunlockKey\"[\n" +
 	"\x0eRestoreRequest\x125\n" +
 	"\aoptions\x18\x01 \x01(\v2\x1b.swarmnet.v1.RestoreOptionsR\aoptions\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\xe0\x01\n" +

@@ -1,0 +1,24 @@
+package state
+
+import "slices"
+
+// SetUnlockKey turns autolock on with a key, or off if Key is empty.
+type SetUnlockKey struct{ Key string }
+
+// maxFormerKeys is the number of rotations that a manager may miss and still accept the current key.
+const maxFormerKeys = 32
+
+func (c SetUnlockKey) apply(x *tx) *Rejection {
+	v := x.s.cluster.v
+	if c.Key == v.UnlockKey() {
+		return nil
+	}
+	if slices.Contains(v.UnlockKeys, c.Key) {
+		return reject(InvalidArgument, "this unlock key was in use before: make a new one")
+	}
+	if v.Autolock = c.Key != ""; v.Autolock {
+		v.UnlockKeys = append([]string{c.Key}, v.UnlockKeys[:min(len(v.UnlockKeys), maxFormerKeys)]...)
+	}
+	x.putCluster(v)
+	return nil
+}
