@@ -79,6 +79,8 @@ type Cluster struct {
 	// FeatureLevel is the highest feature level that all managers have supported at the same time. They may store data
 	// of that level. 0 means level 1.
 	FeatureLevel uint32
+	// UnlistedCertsRevoked is set if admin certificates without a record are refused.
+	UnlistedCertsRevoked bool
 	// SpecUpdated is the revision in which Spec was last changed. It is 0 below feature level 2.
 	SpecUpdated uint64
 }

@@ -20,3 +20,6 @@ func (id *Identity) AdminHTTPS() *tls.Config {
 	}
 	return c
 }
+
+// Client returns the holder of the client's certificate on an HTTPS connection.
+func (id *Identity) Client(s tls.ConnectionState) (Peer, error) { return id.now.Load().client(s) }

@@ -82,7 +82,10 @@ func subjectOf(leaf *x509.Certificate) (Subject, error) {
 	if kind == KindNone {
 		return Subject{}, fmt.Errorf("the certificate has the unknown role %q", s.OrganizationalUnit[0])
 	}
-	return Subject{Cluster: swarmnet.ClusterID(s.Organization[0]), Node: swarmnet.NodeID(s.CommonName), Kind: kind}, nil
+	return Subject{
+		Cluster: swarmnet.ClusterID(s.Organization[0]), Node: swarmnet.NodeID(s.CommonName), Kind: kind,
+		Record: s.SerialNumber,
+	}, nil
 }
 
 func newIdentity(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*Identity, error) {

@@ -129,6 +129,13 @@ func Renew(ctx context.Context, conn grpc.ClientConnInterface, id *Identity) err
 // AdminCert requests an admin certificate. It returns the certificate, its key and the root, PEM. The connection must
 // be to a local socket, or use an admin certificate.
 func AdminCert(ctx context.Context, conn grpc.ClientConnInterface) (cert, key, root []byte, err error) {
+	return IssueAdminCert(ctx, conn, nil)
+}
+
+// IssueAdminCert is AdminCert with a name and a role. It sets the field Csr of req. If req is nil, it asks for the
+// defaults, which managers of every version can sign.
+func IssueAdminCert(ctx context.Context, conn grpc.ClientConnInterface, req *pb.IssueAdminCertRequest,
+) (cert, key, root []byte, err error) {
 	k, err := newKey()
 	if err != nil {
 		return nil, nil, nil, err
@@ -137,12 +144,27 @@ func AdminCert(ctx context.Context, conn grpc.ClientConnInterface) (cert, key, r
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	c, err := pb.NewCAClient(conn).AdminCert(ctx, &pb.RenewRequest{Csr: csr})
+	var c *pb.Certificate
+	if req == nil {
+		c, err = pb.NewCAClient(conn).AdminCert(ctx, &pb.RenewRequest{Csr: csr})
+	} else {
+		req.Csr = csr
+		c, err = pb.NewAccessClient(conn).IssueAdminCert(ctx, req)
+	}
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("cannot get an admin certificate: %w", plain(err))
 	}
 	key, err = encodeKey(k)
 	return c.GetCert(), key, c.GetRoot(), err
+}
+
+// ExpiryOf returns the end of the validity of a certificate (PEM).
+func ExpiryOf(cert []byte) (time.Time, error) {
+	c, err := parseCert(cert)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return c.NotAfter, nil
 }
 
 // ParseIdentity returns the identity in PEM texts from AdminCert.

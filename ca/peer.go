@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ type Peer struct {
 	Issued  time.Time // time when its certificate was signed
 	Expired time.Time // expiry of its certificate if that was over when the connection began; else zero
 	Local   bool      // over the local socket
+	Until   time.Time // expiry of its certificate
+	From    string    // its IP address, or its user on the local socket
 }
 
 // serverCreds are TLS credentials that add the caller to the connection. crypto/tls has no verified chains, because
@@ -50,6 +53,7 @@ func (c serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		conn.Close()
 		return nil, nil, err
 	}
+	p.From, _, _ = net.SplitHostPort(raw.RemoteAddr().String())
 	return conn, AuthInfo{t, p}, nil
 }
 
@@ -68,6 +72,14 @@ func (p Peer) Actor() string {
 		return "anonymous"
 	}
 	return "node:" + string(p.Node)
+}
+
+// AdminCert returns the id of the caller's admin certificate, or "" if it has used none.
+func (p Peer) AdminCert() string {
+	if p.Kind != KindAdmin || p.Local {
+		return ""
+	}
+	return cmp.Or(p.Record, swarmnet.UnlistedCert)
 }
 
 // IsNode reports whether the caller is a node with a certificate.

@@ -80,6 +80,7 @@ type Subject struct {
 	Cluster swarmnet.ClusterID
 	Node    swarmnet.NodeID // an admin's name on admin certificates
 	Kind    Kind
+	Record  string // id of the swarmnet.AdminCert; empty for nodes and for unlisted admin certificates
 }
 
 // Sign returns a certificate (PEM) for a certificate request (PKCS #10, DER), and its serial number in hex. It only
@@ -105,6 +106,7 @@ func (r *Root) Sign(csr []byte, s Subject, lifetime time.Duration, now time.Time
 		SerialNumber: n,
 		Subject: pkix.Name{
 			CommonName: string(s.Node), OrganizationalUnit: []string{s.Kind.unit()}, Organization: []string{string(s.Cluster)},
+			SerialNumber: s.Record,
 		},
 		NotBefore:   now.Add(-clockSkew),
 		NotAfter:    now.Add(lifetime),

@@ -35,7 +35,7 @@ func peerOf(leaf *x509.Certificate, now time.Time) (Peer, error) {
 	if err != nil {
 		return Peer{}, err
 	}
-	p := Peer{Subject: s, Serial: leaf.SerialNumber.Text(16), Issued: leaf.NotBefore.Add(clockSkew)}
+	p := Peer{Subject: s, Serial: leaf.SerialNumber.Text(16), Issued: leaf.NotBefore.Add(clockSkew), Until: leaf.NotAfter}
 	if p.IsNode() && nodeIDOfKey(leaf.RawSubjectPublicKeyInfo) != s.Node {
 		return Peer{}, fmt.Errorf("the certificate's key is not that of node %s", s.Node)
 	}

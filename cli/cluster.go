@@ -3,15 +3,12 @@ package cli
 import (
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -312,31 +309,5 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 	}}
 	f.add(cmd)
 	encryption.add(cmd)
-	return cmd
-}
-
-func (a *app) adminCertCmd() *cobra.Command {
-	out := "swarmnet-admin"
-	cmd := &cobra.Command{Use: "admin-cert", Short: "Write a certificate to administer the cluster from another machine", Args: exactly(), RunE: func(cmd *cobra.Command, _ []string) error {
-		conn, err := a.dial(cmd.Context())
-		if err != nil {
-			return err
-		}
-		cert, key, root, err := ca.AdminCert(cmd.Context(), conn)
-		if err != nil {
-			return err
-		}
-		if err := os.Mkdir(out, 0o700); err != nil {
-			return fmt.Errorf("cannot make a new directory for the certificate (%w): name another with --output", err)
-		}
-		for name, b := range map[string][]byte{"cert.pem": cert, "key.pem": key, "ca.pem": root} {
-			if err := os.WriteFile(filepath.Join(out, name), b, 0o600); err != nil {
-				return fmt.Errorf("cannot write the certificate: %w", err)
-			}
-		}
-		fmt.Fprintln(a.stdout, out)
-		return nil
-	}}
-	cmd.Flags().StringVarP(&out, "output", "o", out, "directory to create")
 	return cmd
 }

@@ -72,6 +72,10 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringSliceVar(&f.c.InsecureRegistries, "insecure-registry", nil,
 		"HOST[:PORT] of a registry that may be asked without TLS; repeatable")
 	fl.StringVar(&f.c.SocketPath, "socket", "", "socket of the local API (default RUN-DIR/swarmnet.sock)")
+	fl.StringVar(&f.c.SocketGroup, "socket-group", "",
+		"name or number of a group that may use the socket; its members can become root (default: none)")
+	fl.StringVar(&f.c.AuditLog, "audit-log", "",
+		"absolute path of a file, or syslog: record what users do (default: off)")
 	fl.StringVar(&f.c.ListenAddr, "listen-addr", ":4747", "[HOST]:PORT to listen on for the cluster; without HOST all IPv4 and IPv6 addresses")
 	fl.StringVar(&f.c.AdvertiseAddr, "advertise-addr", "", "HOST[:PORT] at which other nodes reach this one (default: the host's address, if it has only one)")
 	fl.StringVar(&f.c.DataPathAddr, "data-path-addr", "", "local address for VXLAN traffic (default: the advertised one)")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,27 @@ type event struct {
 	Time                                         time.Time
 	Scope, Type, Action, ID, Name, Actor, Detail string
 	Revision                                     uint64
+	From, Via, Cert                              string        `json:",omitempty"`
+	Changes                                      []fieldChange `json:",omitempty"`
+}
+
+// fieldChange is a setting with its old and its new value.
+type fieldChange struct{ Field, Old, New string }
+
+func (c fieldChange) String() string {
+	return fmt.Sprintf("%s: %s -> %s", c.Field, cmp.Or(c.Old, "(none)"), cmp.Or(c.New, "(none)"))
+}
+
+func eventFromProto(scope string, m *pb.Event) event {
+	e := event{
+		Time: m.GetAt().AsTime(), Scope: scope, Type: m.GetKind(), Action: m.GetAction(), ID: m.GetId(),
+		Name: m.GetName(), Actor: m.GetActor(), Detail: m.GetDetail(), Revision: m.GetRevision(),
+		From: m.GetOrigin().GetFrom(), Via: m.GetOrigin().GetVia(), Cert: m.GetOrigin().GetCert(),
+	}
+	for _, c := range m.GetChanges() {
+		e.Changes = append(e.Changes, fieldChange{c.GetField(), c.GetOld(), c.GetNew()})
+	}
+	return e
 }
 
 func (e event) String() string {
@@ -40,11 +62,22 @@ func (e event) String() string {
 	if e.Detail != "" {
 		s += ": " + e.Detail
 	}
+	if e.Action != "create" { // the settings of a new object are too many for a line
+		for _, c := range e.Changes {
+			s += "; " + c.String()
+		}
+	}
+	if e.From != "" {
+		s += "; from " + e.From
+	}
+	if e.Via != "" {
+		s += " via " + e.Via
+	}
 	return printable(s)
 }
 
 var (
-	eventKinds   = []string{"cluster", "endpoint", "network", "node", "sandbox", "service", "task"}
+	eventKinds   = []string{"admin-cert", "cluster", "endpoint", "network", "node", "sandbox", "service", "task"}
 	eventActions = []string{"connect", "create", "die", "disconnect", "drift", "remove", "rename", "start", "stop", "update"}
 )
 
@@ -154,8 +187,7 @@ func (a *app) events(ctx context.Context, req *pb.EventsRequest, show func(event
 		go func() { // returns when the stream ends, at the latest with ctx
 			for {
 				m, err := stream.Recv()
-				it := item{event{Time: m.GetAt().AsTime(), Scope: scope, Type: m.GetKind(), Action: m.GetAction(), ID: m.GetId(), Name: m.GetName(),
-					Actor: m.GetActor(), Detail: m.GetDetail(), Revision: m.GetRevision()}, err}
+				it := item{eventFromProto(scope, m), err}
 				select {
 				case items <- it:
 				case <-ctx.Done():

@@ -102,6 +102,7 @@ func newSession(t *testing.T, f *fake) session {
 	s := grpc.NewServer()
 	pb.RegisterLocalServer(s, f)
 	pb.RegisterImagesServer(s, fakeImages{})
+	pb.RegisterAccessServer(s, fakeAccess{})
 	if f.cluster != nil {
 		f.cluster.note = f.note
 		pb.RegisterControlServer(s, f.cluster)

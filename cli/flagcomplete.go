@@ -59,7 +59,7 @@ func (a *app) completeFlags(cmd *cobra.Command) {
 		switch {
 		case f.Name == "image":
 			a.mustCompleteFlag(cmd, f.Name, completeListed(a.listImages, imageName))
-		case flagFiles[f.Name], f.Name == "containerd", f.Name == "volume":
+		case flagFiles[f.Name], f.Name == "containerd", f.Name == "volume", f.Name == "audit-log":
 			a.mustCompleteFlag(cmd, f.Name, completeCommand)
 		case flagDirs[f.Name]:
 			a.mustCompleteFlag(cmd, f.Name, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs))

@@ -99,8 +99,14 @@ Like docker swarm update.`,
 this directory as --cert-path, and --host HOST:PORT, swarmnet administers the cluster from another
 machine.
 
+The roles:
+  - read-only lists and inspects. It sees no logs and no values of environment variables.
+  - operator also changes services and networks. A service can run any program as root on any node.
+  - admin also manages nodes, the cluster's settings, tokens, keys, backups and certificates.
+
 Docker has no such command.`,
-		example: `  swarmnet cluster admin-cert -o ~/.swarmnet
+		example: `  swarmnet cluster admin-cert --name alice --role operator --expiry 720h -o alice
+  swarmnet cluster admin-cert -o ~/.swarmnet
   swarmnet --host 192.0.2.1:4747 --cert-path ~/.swarmnet node ls`,
 	},
 
@@ -277,7 +283,8 @@ Like docker service logs.`,
 
 	"events": {
 		long: `Print a line for each change on this node and in its cluster, until interrupted or until the time of
---until. SCOPE is node or cluster.
+--until. SCOPE is node or cluster. A user's change ends with the old and new values of the settings,
+and with the user's address or account.
 
 --since and --until take one of these:
   - a time (2006-01-02T15:04:05Z), or seconds since 1970

@@ -142,7 +142,7 @@ func knock(ctx context.Context, path string) error {
 	case err == nil:
 		return conn.Close()
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("may not use the daemon at %s: run as root", path)
+		return fmt.Errorf("may not use the daemon at %s: run as root, or as a member of its --socket-group", path)
 	}
 	return fmt.Errorf("cannot reach the daemon at %s: is it running? start it with `swarmnet daemon`", path)
 }

@@ -115,7 +115,7 @@ func (s *localServer) claim(ctx context.Context, id swarmnet.TaskID, r local.Ado
 		_, err = s.d.local.Read().Adopt(id, r, env) // look up the ports outside the step: see start
 	}
 	if err == nil {
-		_, err = s.d.local.Step(func(st local.State) (local.State, error) { return st.Adopt(id, r, env) })
+		_, err = s.step(ctx, func(st local.State) (local.State, error) { return st.Adopt(id, r, env) })
 	}
 	return refusal(err)
 }

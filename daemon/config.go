@@ -21,6 +21,10 @@ type Config struct {
 	DataDir    string // persistent state; default /var/lib/swarmnet
 	RunDir     string // runtime files: sockets, namespaces, tasks; default /run/swarmnet
 	SocketPath string // of the local API; default RunDir/swarmnet.sock
+	// SocketGroup is the name or number of a group that may use the socket; default: none.
+	SocketGroup string
+	// AuditLog is the absolute path of the audit log, or syslog; default: none is kept.
+	AuditLog string
 	// NotifySocket is the socket at which systemd waits for the daemon to be ready; default: none.
 	NotifySocket string
 	// ListenAddr is the HOST:PORT of the managers' mTLS listener. By default, it listens on port 4747 of every address.

@@ -21,6 +21,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/agent/local/store"
+	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -38,6 +39,10 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	group, err := cfg.socketGroup()
+	if err != nil {
+		return err
+	}
 	for _, dir := range []string{cfg.DataDir, cfg.RunDir} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return fmt.Errorf("cannot make %s: %w", dir, err)
@@ -48,8 +53,19 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer unlock()
+	auditLog, err := cfg.openAudit()
+	if err != nil {
+		return err
+	}
+	if auditLog != nil {
+		defer auditLog.Close()
+	}
 	l, err := listenLocal(cfg.SocketPath)
 	if err != nil {
+		return err
+	}
+	if err := cfg.shareSocket(group); err != nil {
+		l.Close()
 		return err
 	}
 	if err := linkDataDir(cfg); err != nil {
@@ -61,6 +77,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	d := &daemon{cfg: cfg, contacts: contacts, balancing: balancing, features: kernelFeatures(cfg.Logger), log: cfg.Logger, started: time.Now(), changed: make(chan struct{}, 1), agentSet: make(chan struct{})}
+	d.audit = auditLog
 	d.containers = cfg.newContainerd()
 	_ = firstLook(ctx, d.containers) // the agent notices if it starts later
 	defer d.containers.Close()
@@ -111,6 +128,7 @@ type daemon struct {
 	features   []string // kernel features found at the start
 	log        *slog.Logger
 	started    time.Time
+	audit      *audit.Log // may be nil
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex
@@ -206,8 +224,8 @@ func (d *daemon) runMembers(ctx context.Context) error {
 
 // localServer returns the server of the local socket. It serves this node's own API and, on a manager, the cluster's.
 func (d *daemon) localServer() *grpc.Server {
-	opts := rpcauth.Guard{Rules: rpcauth.API()}.Options()
-	s := grpc.NewServer(append(opts, grpc.MaxRecvMsgSize(manager.MaxMessage))...)
+	opts := rpcauth.Guard{Rules: rpcauth.API(), Audit: d.audit.Calls()}.Options()
+	s := grpc.NewServer(append(opts, grpc.Creds(newLocalCreds()), grpc.MaxRecvMsgSize(manager.MaxMessage))...)
 	pb.RegisterLocalServer(s, &localServer{d: d})
 	pb.RegisterImagesServer(s, imagesServer{d: d})
 	pb.RegisterRecoveryServer(s, recoveryServer{d: d})
@@ -222,6 +240,7 @@ func (d *daemon) localServer() *grpc.Server {
 	}
 	ofManager(pb.Control_ServiceDesc, func(m *manager.Manager) any { return m.ControlServer() })
 	ofManager(pb.CA_ServiceDesc, func(m *manager.Manager) any { return m.CAServer() })
+	ofManager(pb.Access_ServiceDesc, func(m *manager.Manager) any { return m.AccessServer() })
 	ofManager(pb.Archive_ServiceDesc, func(m *manager.Manager) any { return m.ArchiveServer() })
 	ofManager(pb.Diagnosis_ServiceDesc, func(m *manager.Manager) any { return m.DiagnosisServer() })
 	manager.ServeStandard(s, func(service string) (serving, known bool) {

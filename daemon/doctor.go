@@ -283,7 +283,7 @@ func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.Doct
 	for _, n := range s.d.local.Read().Networks {
 		running.IPv6 = running.IPv6 || n.Spec.IPv6
 	}
-	for _, f := range Doctor(ctx, s.d.cfg, "", running) {
+	for _, f := range append(Doctor(ctx, s.d.cfg, "", running), s.d.auditFindings()...) {
 		resp.Findings = append(resp.Findings, &pb.Finding{Check: f.Check, Verdict: string(f.Verdict), Found: f.Found, Cure: f.Cure})
 	}
 	return resp, nil

@@ -31,8 +31,14 @@ func (s *localServer) Events(req *pb.EventsRequest, stream grpc.ServerStreamingS
 			if e.At.Before(since) || !until.IsZero() && !e.At.Before(until) {
 				continue
 			}
-			err := stream.Send(&pb.Event{At: timestamppb.New(e.At), Kind: e.Kind, Action: e.Action, Id: e.ID, Name: e.Name, Actor: e.Actor, Detail: e.Detail})
-			if err != nil {
+			m := &pb.Event{
+				At: timestamppb.New(e.At), Kind: e.Kind, Action: e.Action, Id: e.ID, Name: e.Name,
+				Actor: e.Actor, Detail: e.Detail,
+			}
+			if e.From != "" {
+				m.Origin = &pb.Origin{From: e.From}
+			}
+			if err := stream.Send(m); err != nil {
 				return err
 			}
 		}

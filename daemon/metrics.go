@@ -97,6 +97,7 @@ func (d *daemon) collect() *metrics.Scrape {
 	s := new(metrics.Scrape)
 	s.AddProcess(d.started)
 	s.Add(metrics.BuildInfo, 1, version.Version, runtime.Version())
+	d.collectAudit(s)
 	m, a := d.running()
 	if a != nil {
 		a.Collect(s)

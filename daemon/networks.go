@@ -25,7 +25,7 @@ func (s *localServer) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRe
 		return nil, refusal(err)
 	}
 	env.Conf = func(swarmnet.NetworkSpec) (string, error) { return made.Conf, nil }
-	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 		next, made, err = st.CreateNetwork(id, spec, env)
 		return next, err
 	})
@@ -63,7 +63,7 @@ func (s *localServer) GetNetwork(ctx context.Context, req *pb.ObjectRef) (*pb.Ne
 }
 
 func (s *localServer) RemoveNetwork(ctx context.Context, req *pb.ObjectRef) (*pb.RemoveNetworkResponse, error) {
-	_, err := s.d.local.Step(func(st local.State) (local.State, error) { return st.RemoveNetwork(req.GetRef()) })
+	_, err := s.step(ctx, func(st local.State) (local.State, error) { return st.RemoveNetwork(req.GetRef()) })
 	if err != nil {
 		return nil, refusal(err)
 	}

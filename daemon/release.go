@@ -60,7 +60,7 @@ func (s *localServer) release(ctx context.Context, sb local.Sandbox, r local.Ado
 	if err != nil {
 		return err
 	}
-	st, err := s.d.local.Step(func(st local.State) (local.State, error) { return st.Release(r.Owner, r.Key, env) })
+	st, err := s.step(ctx, func(st local.State) (local.State, error) { return st.Release(r.Owner, r.Key, env) })
 	if err != nil {
 		return refusal(err)
 	}

@@ -47,7 +47,7 @@ func (s *localServer) RestartSandbox(ctx context.Context, req *pb.StopSandboxReq
 		return nil, refusal(err) // before it drains
 	}
 	s.drain(ctx, string(was.ID))
-	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 		next, was, err = st.Restart(string(was.ID), req.GetSignal(), grace, env)
 		return next, err
 	})
@@ -130,7 +130,7 @@ func (s *localServer) RenameSandbox(ctx context.Context, req *pb.RenameSandboxRe
 		return nil, err
 	}
 	var sb local.Sandbox
-	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 		next, sb, err = st.Rename(req.GetRef(), req.GetName(), env)
 		return next, err
 	})

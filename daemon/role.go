@@ -56,6 +56,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 		Contacts:      m.d.contacts,
 		MaxLevel:      uint32(m.d.cfg.MaxFeatureLevel),
 		Logger:        m.log,
+		AuditLog:      m.d.audit,
 	})
 	if err != nil {
 		return m.withoutManager(ctx, fmt.Errorf("cannot start the manager: %w", err))

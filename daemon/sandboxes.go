@@ -44,7 +44,7 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 		err = notJoined(spec)
 	}
 	if err == nil {
-		_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+		_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 			next, _, err = st.CreateSandbox(id, spec, env)
 			return next, err
 		})
@@ -141,7 +141,7 @@ func (s *localServer) start(ctx context.Context, ref string) error {
 	}
 	env.Busy = func(p swarmnet.PortSpec) string { return answers[p] }
 	var sb local.Sandbox
-	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 		next, sb, err = st.Start(ref, env)
 		return next, err
 	})
@@ -190,7 +190,7 @@ func (s *localServer) StopSandbox(ctx context.Context, req *pb.StopSandboxReques
 	}
 	s.drain(ctx, req.GetRef())
 	var sb local.Sandbox
-	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 		next, sb, err = st.Stop(req.GetRef(), req.GetSignal(), grace)
 		return next, err
 	})
@@ -269,7 +269,7 @@ func (s *localServer) RemoveSandbox(ctx context.Context, req *pb.RemoveSandboxRe
 func (s *localServer) removeNow(ctx context.Context, a *agent.Agent, ref string) error {
 	s.drain(ctx, ref)
 	var sb local.Sandbox
-	_, err := s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err := s.step(ctx, func(st local.State) (next local.State, err error) {
 		next, sb, err = st.RemoveSandbox(ref, true)
 		return next, err
 	})
@@ -316,7 +316,7 @@ func (s *localServer) ConnectNetwork(ctx context.Context, req *pb.ConnectNetwork
 		att.Network = got.Network.ID
 		env.Cluster = append(env.Cluster, got.Network)
 	}
-	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 		next, sb, err = st.Connect(string(sb.ID), att, env)
 		return next, err
 	})
@@ -341,7 +341,7 @@ func (s *localServer) ConnectNetwork(ctx context.Context, req *pb.ConnectNetwork
 func (s *localServer) undoConnect(ctx context.Context, a *agent.Agent, sb local.Sandbox, network string, refused error) error {
 	env, _, err := s.d.env(ctx)
 	if err == nil {
-		_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+		_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 			next, _, err = st.Disconnect(string(sb.ID), network, env)
 			return next, err
 		})
@@ -388,7 +388,7 @@ func (s *localServer) DisconnectNetwork(ctx context.Context, req *pb.DisconnectN
 		s.drain(ctx, req.GetSandbox())
 	}
 	var was, sb local.Sandbox
-	_, err = s.d.local.Step(func(st local.State) (next local.State, err error) {
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
 		was, _ = st.Sandbox(req.GetSandbox())
 		disconnect := st.Disconnect
 		if req.GetForce() {

@@ -5,7 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/http"
 	"path/filepath"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/client"
@@ -30,6 +34,7 @@ func (d *daemon) serveWeb(ctx context.Context, l net.Listener) error {
 	cfg, scheme := web.Config{Conn: c.Conn, Logger: d.log}, "http"
 	if addr, ok := l.Addr().(*net.TCPAddr); !ok || !addr.IP.IsLoopback() {
 		l, scheme = tls.NewListener(l, &tls.Config{GetConfigForClient: d.webTLS}), "https"
+		cfg.Admit = d.admitBrowser
 		cfg.HasName = func(host string) bool {
 			m := d.current()
 			return m != nil && m.id.ValidFor(host)
@@ -46,4 +51,19 @@ func (d *daemon) webTLS(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return nil, errors.New("only a manager serves the dashboard")
 	}
 	return m.id.AdminHTTPS(), nil
+}
+
+// admitBrowser implements web.Config.Admit. The page gets its data through the local socket, which knows no roles.
+func (d *daemon) admitBrowser(r *http.Request, method string) (context.Context, context.CancelFunc, error) {
+	m := d.current()
+	mgr, err := d.manager()
+	if err != nil || m == nil {
+		return nil, nil, status.Error(codes.Unavailable, "no manager runs on this node at present")
+	}
+	p, err := m.id.Client(*r.TLS)
+	if err != nil {
+		return nil, nil, err
+	}
+	p.From, _, _ = net.SplitHostPort(r.RemoteAddr)
+	return mgr.Guard().Admit(r.Context(), p, method)
 }

@@ -24,8 +24,6 @@ type caServer struct {
 	m *Manager
 }
 
-const adminCertLifetime = 90 * 24 * time.Hour
-
 // Join adds a node that presents a valid join token. A repeated request with the same key refers to the same node.
 func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certificate, error) {
 	token, err := ca.ParseToken(req.GetToken())
@@ -128,19 +126,6 @@ func (m *Manager) Renew(ctx context.Context) error {
 		return errors.New(status.Convert(err).Message())
 	}
 	return id.Install(cert.GetCert())
-}
-
-// AdminCert signs a certificate for the CLI of a user.
-func (s *caServer) AdminCert(ctx context.Context, req *pb.RenewRequest) (*pb.Certificate, error) {
-	cluster, ok := s.m.View().Cluster()
-	if !ok {
-		return nil, errStarting
-	}
-	cert, _, err := s.sign(cluster, req.GetCsr(), ca.Subject{Cluster: cluster.ID, Node: "admin", Kind: ca.KindAdmin}, adminCertLifetime, time.Time{})
-	if err != nil {
-		return nil, err
-	}
-	return s.answer(cluster, cert, "", swarmnet.RoleWorker), nil
 }
 
 // sign signs a certificate that is valid from now on. This host's clock may be wrong, for example at 1970. sign

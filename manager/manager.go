@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
@@ -44,7 +45,8 @@ type Config struct {
 	// this version supports.
 	MaxLevel uint32
 	Logger   *slog.Logger
-	FS       vfs.FS // default: the host's
+	FS       vfs.FS     // default: the host's
+	AuditLog *audit.Log // may be nil
 
 	auditEvery uint64 // see raftnode.Config
 }
@@ -109,9 +111,9 @@ func (m *Manager) ControlServer() pb.ControlServer { return m.control }
 // CAServer returns the API of the certificate authority. The daemon also serves it on the local socket.
 func (m *Manager) CAServer() pb.CAServer { return m.ca }
 
-// Guard authorises calls by the methods' options and the nodes in the state.
+// Guard authorises calls by the methods' options and the nodes and admin certificates in the state.
 func (m *Manager) Guard() rpcauth.Guard {
-	return rpcauth.Guard{Rules: rpcauth.API(), Members: members{m}}
+	return rpcauth.Guard{Rules: rpcauth.API(), Members: members{m}, Admins: m, Audit: m.cfg.AuditLog.Calls()}
 }
 
 // View returns the newest state of this manager.
@@ -167,6 +169,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { return m.dispatcher.Run(gctx) })
 	g.Go(func() error { return m.followLeadership(gctx, node) })
 	g.Go(func() error { return m.awaitSuccessor(gctx) })
+	if log := m.cfg.AuditLog; log != nil {
+		g.Go(func() error { m.writeAuditLog(gctx, log); return nil })
+	}
 	g.Go(func() error { return m.start(gctx) })
 	g.Go(func() error { return m.findMembers(gctx, node) })
 	err = g.Wait()
@@ -222,6 +227,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	s := grpc.NewServer(opts...)
 	pb.RegisterCAServer(s, m.ca)
 	pb.RegisterControlServer(s, m.control)
+	pb.RegisterAccessServer(s, m.AccessServer())
 	pb.RegisterArchiveServer(s, m.ArchiveServer())
 	pb.RegisterDiagnosisServer(s, m.DiagnosisServer())
 	pb.RegisterDispatcherServer(s, m.dispatcher)

@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // answerTimeout limits the time that a caller waits for the group. It is long enough for an election.
@@ -34,18 +35,36 @@ func (m *Manager) Propose(ctx context.Context, actor string, cmds ...state.Comma
 	if node == nil {
 		return nil, errStarting
 	}
+	by := caller{actor, m.origin(ctx)}
 	if len(cmds) == 1 {
-		return m.proposeShared(ctx, node, actor, cmds[0])
+		return m.proposeShared(ctx, node, by, cmds[0])
 	}
-	results, _, err := m.proposeAll(ctx, node, actor, cmds)
+	results, _, err := m.proposeAll(ctx, node, by, cmds)
 	return results, err
+}
+
+// caller is the source of a log entry.
+type caller struct {
+	actor  string
+	origin state.Origin
+}
+
+// origin describes the call with this context. Members need no description, because the state has their addresses.
+func (m *Manager) origin(ctx context.Context) state.Origin {
+	p := rpcauth.Peer(ctx)
+	if p.From == "" || p.IsNode() {
+		return state.Origin{}
+	}
+	self, _ := m.View().Node(m.cfg.Identity.NodeID())
+	return state.Origin{From: p.From, Via: self.Name(), Cert: p.AdminCert()}
 }
 
 // proposeAll does the work of Propose. If it returns an error, refused reports that the commands without a result were
 // not proposed, because one of them cannot be.
-func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, actor string, cmds []state.Command) (all []state.Result, refused bool, err error) {
+func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller, cmds []state.Command) (all []state.Result, refused bool, err error) {
 	for len(cmds) > 0 {
-		data, n, err := state.EncodeSome(state.Batch{At: time.Now(), Actor: actor, Commands: cmds, Level: m.writtenLevel()}, entrySize)
+		b := state.Batch{At: time.Now(), Actor: by.actor, Origin: by.origin, Commands: cmds, Level: m.writtenLevel()}
+		data, n, err := state.EncodeSome(b, entrySize)
 		if errors.Is(err, state.ErrLevel) {
 			return all, true, status.Error(codes.FailedPrecondition, err.Error())
 		}
@@ -150,6 +169,7 @@ func (m *Manager) bootstrap(ctx context.Context, b Bootstrap) error {
 // firstCommands returns the commands that create a new cluster. A separate command raises the feature level, so that an
 // older manager stops reading the log there.
 func (m *Manager) firstCommands(b Bootstrap) []state.Command {
+	b.Cluster.UnlistedCertsRevoked = m.cfg.MaxLevel >= state.AccessLevel // such a cluster never issues any
 	cmds := []state.Command{state.CreateCluster{Cluster: b.Cluster}}
 	if m.cfg.MaxLevel > 1 {
 		cmds = append(cmds, state.RaiseLevel{Level: m.cfg.MaxLevel})

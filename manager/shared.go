@@ -14,11 +14,11 @@ import (
 // early caller would make all others wait for a whole further round.
 const sharedAtOnce = 2
 
-// sharedEntries lets concurrent callers with the same actor share log entries. An entry costs each manager more than a
-// command does: it is encoded, sent, stored, decoded and remembered on its own.
+// sharedEntries lets concurrent callers with the same actor and origin share log entries. An entry costs each manager
+// more than a command does: it is encoded, sent, stored, decoded and remembered on its own.
 type sharedEntries struct {
 	mu     sync.Mutex
-	actors map[string]*actorEntries
+	actors map[caller]*actorEntries
 }
 
 // actorEntries are the shared entries of one actor.
@@ -38,13 +38,13 @@ type sharedEntry struct {
 
 // join adds a command to the next entry of an actor, and returns its index there. With propose, the caller must propose
 // that entry.
-func (s *sharedEntries) join(actor string, c state.Command) (e *sharedEntry, index int, propose bool) {
+func (s *sharedEntries) join(actor caller, c state.Command) (e *sharedEntry, index int, propose bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.actors[actor]
 	if a == nil {
 		if s.actors == nil {
-			s.actors = map[string]*actorEntries{}
+			s.actors = map[caller]*actorEntries{}
 		}
 		a = &actorEntries{}
 		s.actors[actor] = a
@@ -60,7 +60,7 @@ func (s *sharedEntries) join(actor string, c state.Command) (e *sharedEntry, ind
 }
 
 // take stops an entry from taking further commands. It returns false if another goroutine proposes that entry already.
-func (s *sharedEntries) take(actor string, e *sharedEntry) bool {
+func (s *sharedEntries) take(actor caller, e *sharedEntry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.actors[actor]
@@ -73,14 +73,14 @@ func (s *sharedEntries) take(actor string, e *sharedEntry) bool {
 }
 
 // release ends the turn of one entry. The caller holds mu.
-func (s *sharedEntries) release(actor string, a *actorEntries) {
+func (s *sharedEntries) release(actor caller, a *actorEntries) {
 	if a.proposed--; a.proposed == 0 {
 		delete(s.actors, actor)
 	}
 }
 
 // after ends the turn of an answered entry. It returns the entry that the caller must propose next, or nil.
-func (s *sharedEntries) after(actor string) *sharedEntry {
+func (s *sharedEntries) after(actor caller) *sharedEntry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.actors[actor]
@@ -93,7 +93,7 @@ func (s *sharedEntries) after(actor string) *sharedEntry {
 }
 
 // proposeShared replicates one command, in an entry with those of concurrent callers.
-func (m *Manager) proposeShared(ctx context.Context, node *raftnode.Node, actor string, c state.Command) ([]state.Result, error) {
+func (m *Manager) proposeShared(ctx context.Context, node *raftnode.Node, actor caller, c state.Command) ([]state.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	e, index, propose := m.shared.join(actor, c)
@@ -130,13 +130,13 @@ func (m *Manager) proposeShared(ctx context.Context, node *raftnode.Node, actor 
 
 // proposeEntriesOf proposes an entry and those that have gathered commands meanwhile. The callers wait for their answer
 // no longer than their contexts allow.
-func (m *Manager) proposeEntriesOf(node *raftnode.Node, actor string, e *sharedEntry) {
+func (m *Manager) proposeEntriesOf(node *raftnode.Node, actor caller, e *sharedEntry) {
 	for ; e != nil; e = m.shared.after(actor) {
 		m.proposeEntryOf(context.Background(), node, actor, e)
 	}
 }
 
-func (m *Manager) proposeEntryOf(ctx context.Context, node *raftnode.Node, actor string, e *sharedEntry) {
+func (m *Manager) proposeEntryOf(ctx context.Context, node *raftnode.Node, actor caller, e *sharedEntry) {
 	e.results, e.alone, e.err = m.proposeAll(ctx, node, actor, e.commands)
 	close(e.done)
 }

@@ -1,5 +1,6 @@
 // Package rpcauth authorises RPCs. The allow options of the methods in the proto files are the rules. Nobody may call a
-// method without that option, or one that is in no proto file.
+// method without that option, or one that is in no proto file. The option least_role opens a method to the lower roles
+// of admin certificates.
 package rpcauth
 
 import (
@@ -9,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	_ "google.golang.org/grpc/health/grpc_health_v1" // FromProto reads its rules
 	_ "google.golang.org/grpc/reflection"            // the same
@@ -17,14 +17,20 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
-	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// Rules has the allowed kinds of caller for each method. The key is the method's full name (/package.Service/Method).
-type Rules map[string][]pb.Caller
+// Rules has the rule for each method. The key is the method's full name (/package.Service/Method).
+type Rules map[string]Rule
+
+// Rule names the callers of a method.
+type Rule struct {
+	Callers []pb.Caller
+	Role    swarmnet.AdminRole // the lowest one that an admin needs
+}
 
 // FromProto reads the rules from the method options of a proto package. The package must be linked into the program.
 func FromProto(pkg string) Rules {
@@ -34,11 +40,7 @@ func FromProto(pkg string) Rules {
 			s := f.Services().Get(i)
 			for j := range s.Methods().Len() {
 				m := s.Methods().Get(j)
-				var allow []pb.Caller
-				if o, ok := m.Options().(*descriptorpb.MethodOptions); ok && proto.HasExtension(o, pb.E_Allow) {
-					allow, _ = proto.GetExtension(o, pb.E_Allow).([]pb.Caller)
-				}
-				rules[fmt.Sprintf("/%s/%s", s.FullName(), m.Name())] = allow
+				rules[fmt.Sprintf("/%s/%s", s.FullName(), m.Name())] = ruleOf(m)
 			}
 		}
 		return true
@@ -46,15 +48,27 @@ func FromProto(pkg string) Rules {
 	return rules
 }
 
+func ruleOf(m protoreflect.MethodDescriptor) Rule {
+	r := Rule{Role: swarmnet.AdminFull}
+	r.Callers, _ = proto.GetExtension(m.Options(), pb.E_Allow).([]pb.Caller)
+	switch proto.GetExtension(m.Options(), pb.E_LeastRole) {
+	case pb.AdminRole_ADMIN_ROLE_READ_ONLY:
+		r.Role = swarmnet.AdminReadOnly
+	case pb.AdminRole_ADMIN_ROLE_OPERATOR:
+		r.Role = swarmnet.AdminOperator
+	}
+	return r
+}
+
 // standard are the packages of the services that programs expect of any gRPC server. Their methods have no option allow.
 var standard = []string{"grpc.health.v1", "grpc.reflection.v1", "grpc.reflection.v1alpha"}
 
-// API returns the rules for the services of a daemon or manager. Health checks and reflection are for administrators.
+// API returns the rules for the services of a daemon or manager. Health checks and reflection are for all roles.
 func API() Rules {
 	rules := FromProto("swarmnet.v1")
 	for _, pkg := range standard {
 		for method := range FromProto(pkg) {
-			rules[method] = []pb.Caller{pb.Caller_CALLER_ADMIN}
+			rules[method] = Rule{[]pb.Caller{pb.Caller_CALLER_ADMIN}, swarmnet.AdminReadOnly}
 		}
 	}
 	return rules
@@ -63,7 +77,7 @@ func API() Rules {
 // Allows reports whether a kind of caller may call a method. CALLER_ANYONE only allows callers without a certificate.
 // Nodes and admins must be listed separately.
 func (r Rules) Allows(method string, c pb.Caller) bool {
-	return c != pb.Caller_CALLER_UNSPECIFIED && slices.Contains(r[method], c)
+	return c != pb.Caller_CALLER_UNSPECIFIED && slices.Contains(r[method].Callers, c)
 }
 
 // Members checks callers against the current members. KindOf returns the current kind of a node with a valid
@@ -75,7 +89,9 @@ type Members interface {
 // Guard authorises calls.
 type Guard struct {
 	Rules   Rules
-	Members Members // nil: only the certificates count
+	Members Members    // nil: only the certificates count
+	Admins  Admins     // nil: every admin has all rights
+	Audit   func(Call) // may be nil
 }
 
 // withExpired are the methods that a node may call with an expired certificate. They are the renewal, and the raft
@@ -103,12 +119,12 @@ func (g Guard) Authorise(ctx context.Context, method string) (context.Context, e
 	if err != nil {
 		return nil, status.Errorf(codes.Unauthenticated, "the caller is not known: %v", err)
 	}
+	return g.authorise(ctx, p, method)
+}
+
+func (g Guard) authorise(ctx context.Context, p ca.Peer, method string) (context.Context, error) {
 	if !p.Expired.IsZero() && !(p.IsNode() && slices.Contains(withExpired, method)) {
-		cure := "its daemon renews it by itself as soon as the managers have a quorum"
-		if !p.IsNode() {
-			cure = "make a new one on a manager with `swarmnet cluster admin-cert`"
-		}
-		return nil, status.Errorf(codes.Unauthenticated, "the certificate of %s ran out at %s: %s", p.Node, p.Expired.UTC().Format(time.RFC3339), cure)
+		return nil, expiredError(p)
 	}
 	if p.IsNode() && g.Members != nil {
 		kind, err := g.Members.KindOf(ctx, p, method)
@@ -118,41 +134,28 @@ func (g Guard) Authorise(ctx context.Context, method string) (context.Context, e
 		p.Kind = kind
 	}
 	if !g.Rules.Allows(method, p.Kind.Caller()) {
-		name := method[strings.LastIndexByte(method, '.')+1:]
+		name := shortName(method)
 		if p.Kind == ca.KindNone {
 			return nil, status.Errorf(codes.Unauthenticated, "%s needs a certificate of this cluster", name)
 		}
 		return nil, status.Errorf(codes.PermissionDenied, "%s may not call %s", p.Kind, name)
 	}
+	if p.Kind == ca.KindAdmin {
+		if err := g.checkRole(ctx, p, method); err != nil {
+			return nil, err
+		}
+	}
 	return WithPeer(ctx, p), nil
 }
 
-// Unary is an interceptor that authorises unary calls.
-func (g Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	ctx, err := g.Authorise(ctx, info.FullMethod)
-	if err != nil {
-		return nil, err
+func expiredError(p ca.Peer) error {
+	cure := "its daemon renews it by itself as soon as the managers have a quorum"
+	if !p.IsNode() {
+		cure = "make a new one on a manager with `swarmnet cluster admin-cert`"
 	}
-	return next(ctx, req)
+	return status.Errorf(codes.Unauthenticated, "the certificate of %s ran out at %s: %s",
+		p.Node, p.Expired.UTC().Format(time.RFC3339), cure)
 }
 
-// Stream is an interceptor that authorises streaming calls.
-func (g Guard) Stream(srv any, s grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	ctx, err := g.Authorise(s.Context(), info.FullMethod)
-	if err != nil {
-		return err
-	}
-	return next(srv, stream{s, ctx})
-}
-
-// Options returns the options for a gRPC server that authorises each call.
-func (g Guard) Options() []grpc.ServerOption {
-	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(g.Unary), grpc.ChainStreamInterceptor(g.Stream)}
-}
-
-type stream struct {
-	grpc.ServerStream
-	ctx context.Context
-}
-
-func (s stream) Context() context.Context { return s.ctx }
+// shortName returns the name of a method without its package.
+func shortName(method string) string { return method[strings.LastIndexByte(method, '.')+1:] }

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -32,7 +34,9 @@ type Config struct {
 	Secret string
 	// HasName reports whether the server has a host name. It may be nil. Addresses and localhost are always accepted.
 	HasName func(host string) bool
-	Logger  *slog.Logger
+	// Admit checks that the client may call a gRPC method, and returns the context for its request. It may be nil.
+	Admit  func(r *http.Request, method string) (context.Context, context.CancelFunc, error)
+	Logger *slog.Logger
 }
 
 // Serve serves the page on l until ctx ends.
@@ -60,10 +64,11 @@ func newAPI(c *grpc.ClientConn) api { return api{c, pb.NewControlClient(c), pb.N
 func newHandler(c Config) http.Handler {
 	managers := newAPI(c.Conn)
 	mux := http.NewServeMux()
-	mux.Handle("GET /v1/stream", &streams{api: managers})
-	mux.HandleFunc("POST /v1/trace", managers.trace) // a trace sends packets, so other sites must not start one
-	mux.HandleFunc("POST /v1/diff", managers.diff)
-	mux.HandleFunc("GET /", serveFile)
+	mux.Handle("GET /v1/stream", c.guarded(pb.Control_Events_FullMethodName, (&streams{api: managers}).ServeHTTP))
+	// A trace sends packets, so other sites must not start one.
+	mux.Handle("POST /v1/trace", c.guarded(pb.Diagnosis_TraceTask_FullMethodName, managers.trace))
+	mux.Handle("POST /v1/diff", c.guarded(pb.Control_DiffNode_FullMethodName, managers.diff))
+	mux.Handle("GET /", c.guarded(pb.Control_GetCluster_FullMethodName, serveFile))
 	next := http.NewCrossOriginProtection().Handler(mux)
 	if c.Secret != "" {
 		next = belowSecret(c.Secret, next)
@@ -79,16 +84,28 @@ func newHandler(c Config) http.Handler {
 			http.Error(w, "the dashboard has no such host name: use its IP address", http.StatusMisdirectedRequest)
 			return
 		}
-		if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // an open connection must not outlast the certificate
-			ctx, cancel := context.WithDeadline(r.Context(), r.TLS.PeerCertificates[0].NotAfter)
-			defer cancel()
-			if r = r.WithContext(ctx); ctx.Err() != nil {
-				http.Error(w, "the admin certificate has expired", http.StatusForbidden)
-				return
-			}
-		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// guarded serves next to the clients that may call a gRPC method.
+func (c Config) guarded(method string, next http.HandlerFunc) http.HandlerFunc {
+	if c.Admit == nil {
+		return next
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel, err := c.Admit(r, method)
+		if err != nil {
+			code := http.StatusForbidden
+			if status.Code(err) == codes.Unavailable {
+				code = http.StatusServiceUnavailable
+			}
+			http.Error(w, status.Convert(err).Message(), code)
+			return
+		}
+		defer cancel()
+		next(w, r.WithContext(ctx))
+	}
 }
 
 // ownHost checks a Host header. Another site can point its own name at this server (DNS rebinding), but it cannot have

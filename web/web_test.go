@@ -1,16 +1,15 @@
 package web
 
 import (
-	"crypto/tls"
-	"crypto/x509"
+	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
@@ -18,11 +17,15 @@ import (
 )
 
 func TestWhoMayRequestWhat(t *testing.T) {
-	handler := newHandler(Config{Secret: "s", HasName: func(host string) bool { return host == "n1" }})
-	otherSite := func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }
-	expired := func(r *http.Request) {
-		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Unix(1, 0)}}}
+	admit := func(r *http.Request, _ string) (context.Context, context.CancelFunc, error) {
+		if r.RemoteAddr == "expired" {
+			return nil, nil, errors.New("the certificate has expired")
+		}
+		return r.Context(), func() {}, nil
 	}
+	handler := newHandler(Config{Secret: "s", Admit: admit, HasName: func(host string) bool { return host == "n1" }})
+	otherSite := func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }
+	expired := func(r *http.Request) { r.RemoteAddr = "expired" }
 	for _, c := range []struct {
 		method, url string
 		change      func(*http.Request)

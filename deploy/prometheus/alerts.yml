@@ -94,6 +94,12 @@ groups:
         annotations:
           summary: "The disk of the manager {{ $labels.instance }} is full."
           description: "Make room in its data directory. The manager then goes on by itself."
+      - alert: SwarmnetAuditLogFailing
+        expr: swarmnet_audit_log_failing == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log."
+          description: "swarmnet doctor there says why. The records wait in memory, so do not restart the daemon."
       - alert: SwarmnetCertificateExpiring
         expr: >-
           swarmnet_certificate_expiry_timestamp_seconds - time()

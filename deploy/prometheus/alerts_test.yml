@@ -115,6 +115,14 @@ tests:
         exp_samples: [{labels: '{alertname="SwarmnetDiskFull",job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'swarmnet_audit_log_failing{job="bad"}', values: 1x30}
+      - {series: 'swarmnet_audit_log_failing{job="good"}', values: 0x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SwarmnetAuditLogFailing",job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'swarmnet_certificate_expiry_timestamp_seconds{job="bad"}', values: 2000x30}
       - {series: 'swarmnet_certificate_expiry_timestamp_seconds{job="good"}', values: 9000x30}
       - {series: 'swarmnet_certificate_start_timestamp_seconds{job="bad"}', values: -9000x30}

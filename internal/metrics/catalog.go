@@ -15,6 +15,7 @@ const (
 	ReconcileDuration
 	ReconcileFailures
 	DriftRepaired
+	AuditLogFailing
 	Sandboxes
 	PortsDegraded
 	GossipMembers
@@ -81,6 +82,8 @@ var Catalog = [...]Description{
 		"Failed passes since the last successful one."},
 	DriftRepaired: {"swarmnet_drift_repaired_total", "counter", "",
 		"Kernel objects that the node has repaired after another program changed them."},
+	AuditLogFailing: {"swarmnet_audit_log_failing", "gauge", "",
+		"1 if the audit log cannot be written."},
 	Sandboxes: {"swarmnet_sandboxes", "gauge", "state",
 		"Sandboxes on the node, including those of tasks."},
 	PortsDegraded: {"swarmnet_ports_degraded", "gauge", "",

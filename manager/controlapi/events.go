@@ -74,10 +74,15 @@ func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) e
 }
 
 func event(e state.Event) *pb.Event {
-	return &pb.Event{
+	origin, fields := e.Request()
+	out := &pb.Event{
 		Revision: e.Revision, At: timestamppb.New(e.At), Kind: string(e.Kind), Action: e.Action,
-		Id: e.ID, Name: e.Name, Actor: e.Actor, Detail: e.Detail, Remaining: e.Remaining,
+		Id: e.ID, Name: e.Name, Actor: e.Actor, Detail: e.Detail, Remaining: e.Remaining, Origin: origin.Proto(),
 	}
+	for _, f := range fields {
+		out.Changes = append(out.Changes, &pb.FieldChange{Field: f.Field, Old: f.Old, New: f.New})
+	}
+	return out
 }
 
 // setObject adds the object to its event if its last change is the event's.

@@ -17,6 +17,7 @@ func Apply(s *State, c Command, m Meta) (*State, Result, []Change) {
 type Batch struct {
 	At       time.Time
 	Actor    string
+	Origin   Origin
 	Commands []Command
 	// Level is the feature level that the batch is encoded for; 0 means the highest.
 	Level uint32
@@ -52,7 +53,7 @@ func (es *Entries) Apply(b Batch, entryID [16]byte) ([]Result, []Change, error) 
 		return results, nil, err
 	}
 	es.new = true
-	x.m, x.changes = Meta{At: b.At, Actor: b.Actor, ID: entryID}, nil
+	x.m, x.changes = Meta{At: b.At, Actor: b.Actor, Origin: b.Origin, ID: entryID}, nil
 	base := x.s.revision
 	results := make([]Result, len(b.Commands))
 	for i, c := range b.Commands {

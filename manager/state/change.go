@@ -8,20 +8,21 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// Object is a swarmnet.Cluster, Node, Network, Service, Task or Endpoint, by value. It must not be modified, because
-// its contents are shared.
+// Object is a swarmnet.Cluster, Node, Network, Service, Task, Endpoint or AdminCert, by value. It must not be modified,
+// because its contents are shared.
 type Object any
 
 // Kind is the type of an object.
 type Kind string
 
 const (
-	KindCluster  Kind = "cluster"
-	KindNode     Kind = "node"
-	KindNetwork  Kind = "network"
-	KindService  Kind = "service"
-	KindTask     Kind = "task"
-	KindEndpoint Kind = "endpoint"
+	KindCluster   Kind = "cluster"
+	KindNode      Kind = "node"
+	KindNetwork   Kind = "network"
+	KindService   Kind = "service"
+	KindTask      Kind = "task"
+	KindEndpoint  Kind = "endpoint"
+	KindAdminCert Kind = "admin-cert"
 )
 
 // Change is one object that a command created, updated or removed.
@@ -29,6 +30,7 @@ type Change struct {
 	Revision uint64
 	At       time.Time
 	Actor    string
+	Origin   Origin
 	// Before is nil if the object was created. After is nil if it was removed.
 	Before, After Object
 }
@@ -68,6 +70,21 @@ type Event struct {
 	Action, ID, Name, Detail string
 	// Remaining is the number of events of the same revision that follow. It is the same on every manager.
 	Remaining uint32
+	request   *request // nil for most events, which come from planners and nodes
+}
+
+// request is the part of an event that describes a user's change.
+type request struct {
+	origin Origin
+	fields []FieldChange
+}
+
+// Request returns the call that made the change, and the settings that were changed. Both may be zero.
+func (e Event) Request() (Origin, []FieldChange) {
+	if e.request == nil {
+		return Origin{}, nil
+	}
+	return e.request.origin, e.request.fields
 }
 
 // Event returns the description of the change.
@@ -77,12 +94,22 @@ func (c Change) Event() Event {
 	if s, ok := c.object().(fmt.Stringer); ok {
 		e.Detail = s.String()
 	}
+	if fields := c.fields(); fields != nil || c.Origin != (Origin{}) {
+		e.request = &request{c.Origin, fields}
+	}
 	return e
 }
 
 // Size returns the memory that the event takes, in bytes.
 func (e Event) Size() int {
-	return int(unsafe.Sizeof(e)) + len(e.Actor) + len(e.ID) + len(e.Name) + len(e.Detail)
+	n := int(unsafe.Sizeof(e)) + len(e.Actor) + len(e.ID) + len(e.Name) + len(e.Detail)
+	if r := e.request; r != nil {
+		n += int(unsafe.Sizeof(*r)) + len(r.origin.From) + len(r.origin.Via) + len(r.origin.Cert)
+		for _, f := range r.fields {
+			n += int(unsafe.Sizeof(f)) + len(f.Field) + len(f.Old) + len(f.New)
+		}
+	}
+	return n
 }
 
 func describe(o Object) (k Kind, id, name string) {
@@ -99,6 +126,8 @@ func describe(o Object) (k Kind, id, name string) {
 		return KindTask, string(o.ID), o.Name()
 	case swarmnet.Endpoint:
 		return KindEndpoint, string(o.ID), swarmnet.ShortID(o.ID)
+	case swarmnet.AdminCert:
+		return KindAdminCert, o.ID, o.Name
 	}
 	return "", "", ""
 }

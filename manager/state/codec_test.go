@@ -53,6 +53,9 @@ func everyCommand() []Command {
 		CreateNetwork{swarmnet.Network{ID: network, Spec: swarmnet.NetworkSpec{Name: "app", Driver: "overlay"}}},
 		AllocateNetwork{network, 4096, []swarmnet.Subnet{subnet}},
 		RemoveNetwork{network},
+		CreateAdminCert{swarmnet.AdminCert{ID: string(task), Name: "ann", Role: swarmnet.AdminOperator, Expires: epoch}},
+		RevokeAdminCerts{"ann"},
+		RevokeUnlistedCerts{},
 		CreateService{swarmnet.Service{ID: service, Spec: svcSpec}},
 		UpdateService{service, svcSpec, 9},
 		RollbackService{service, "why"},
@@ -79,7 +82,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 39 {
+	if len(seen) != len(in.Commands) || len(seen) != 42 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

@@ -25,7 +25,8 @@ func DecodeBatch(data []byte) (Batch, error) {
 		return Batch{}, fmt.Errorf("decode a batch of commands: %w", err)
 	}
 	var d decoding
-	b := Batch{At: d.time(m.GetAt()), Actor: m.GetActor()}
+	o := m.GetOrigin()
+	b := Batch{At: d.time(m.GetAt()), Actor: m.GetActor(), Origin: Origin{o.GetFrom(), o.GetVia(), o.GetCert()}}
 	for i, c := range m.GetCommands() {
 		b.Commands = append(b.Commands, d.command(c))
 		if d.err != nil {
@@ -127,6 +128,12 @@ func (d *decoding) command(m *pb.Command) Command {
 		return AllocateNodeIngress{swarmnet.NodeID(c.AllocateNodeIngress.GetNode()), d.prefixes(c.AllocateNodeIngress.GetAddrs())}
 	case *pb.Command_Acknowledge:
 		return Acknowledge{swarmnet.NodeID(c.Acknowledge.GetNode()), c.Acknowledge.GetEpoch(), c.Acknowledge.GetRevision()}
+	case *pb.Command_CreateAdminCert:
+		return CreateAdminCert{got[swarmnet.AdminCert](d)(wire.AdminCertFromProto(c.CreateAdminCert))}
+	case *pb.Command_RevokeAdminCerts:
+		return RevokeAdminCerts{c.RevokeAdminCerts}
+	case *pb.Command_RevokeUnlistedCerts:
+		return RevokeUnlistedCerts{}
 	case *pb.Command_CreateNetwork:
 		return CreateNetwork{got[swarmnet.Network](d)(wire.NetworkFromProto(c.CreateNetwork))}
 	case *pb.Command_AllocateNetwork:

@@ -26,6 +26,9 @@ func EncodeBatch(b Batch) ([]byte, error) {
 // as many as fit into size bytes, but at least one.
 func EncodeSome(b Batch, size int) (entry []byte, n int, err error) {
 	m := &pb.Batch{At: timestamp(b.At), Actor: b.Actor}
+	if b.Level == 0 || b.Level >= AccessLevel {
+		m.Origin = b.Origin.Proto()
+	}
 	left := size - proto.Size(m)
 	for i, c := range b.Commands {
 		one, err := encodeCommand(c)
@@ -51,6 +54,14 @@ func EncodeSome(b Batch, size int) (entry []byte, n int, err error) {
 		return nil, 0, fmt.Errorf("encode a batch of commands: %w", err)
 	}
 	return out, len(m.Commands), nil
+}
+
+// Proto converts an Origin. It returns nil for the zero value.
+func (o Origin) Proto() *pb.Origin {
+	if o == (Origin{}) {
+		return nil
+	}
+	return &pb.Origin{From: o.From, Via: o.Via, Cert: o.Cert}
 }
 
 func timestamp(t time.Time) *timestamppb.Timestamp {
@@ -118,6 +129,12 @@ func encodeCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_AllocateNodeIngress{AllocateNodeIngress: &pb.AllocateNodeIngress{Node: string(c.Node), Addrs: prefixesToProto(c.Addrs)}}
 	case Acknowledge:
 		m.Command = &pb.Command_Acknowledge{Acknowledge: &pb.Acknowledge{Node: string(c.Node), Epoch: c.Epoch, Revision: c.Revision}}
+	case CreateAdminCert:
+		m.Command = &pb.Command_CreateAdminCert{CreateAdminCert: wire.AdminCertToProto(c.Cert)}
+	case RevokeAdminCerts:
+		m.Command = &pb.Command_RevokeAdminCerts{RevokeAdminCerts: c.Ref}
+	case RevokeUnlistedCerts:
+		m.Command = &pb.Command_RevokeUnlistedCerts{RevokeUnlistedCerts: true}
 	case CreateNetwork:
 		m.Command = &pb.Command_CreateNetwork{CreateNetwork: wire.NetworkToProto(c.Network)}
 	case AllocateNetwork:

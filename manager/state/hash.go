@@ -43,6 +43,8 @@ func digestObject(o Object) uint64 {
 		m = wire.TaskToProto(o)
 	case swarmnet.Endpoint:
 		m = wire.EndpointToProto(o)
+	case swarmnet.AdminCert:
+		m = wire.AdminCertToProto(o)
 	default:
 		return 0
 	}

@@ -159,3 +159,15 @@ func (x *tx) deleteEndpoint(id swarmnet.EndpointID) {
 		store(x, &x.s.endpoints, KindEndpoint, string(id), old, nil, indexEndpoint)
 	}
 }
+
+func (x *tx) putAdminCert(v swarmnet.AdminCert) {
+	old, _ := x.s.adminCerts.get(v.ID)
+	x.stamp(&v.Meta, metaOf(old, func(v *swarmnet.AdminCert) *swarmnet.Meta { return &v.Meta }))
+	store(x, &x.s.adminCerts, KindAdminCert, v.ID, old, &v, nil)
+}
+
+func (x *tx) deleteAdminCert(id string) {
+	old, _ := x.s.adminCerts.get(id)
+	x.write()
+	store(x, &x.s.adminCerts, KindAdminCert, id, old, nil, nil)
+}

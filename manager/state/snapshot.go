@@ -81,6 +81,9 @@ func (i snapshot) WriteTo(out io.Writer) (int64, error) {
 	for v := range s.Endpoints() {
 		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Endpoint{Endpoint: wire.EndpointToProto(v)}})
 	}
+	for v := range s.AdminCerts() {
+		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_AdminCert{AdminCert: wire.AdminCertToProto(v)}})
+	}
 	for k, f := range s.freed.all() {
 		network, addr := splitHolderKey(k)
 		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Freed{Freed: &pb.FreedAddress{
@@ -209,6 +212,9 @@ func (l *loader) item(m *pb.SnapshotItem) error {
 	case *pb.SnapshotItem_Endpoint:
 		v, err := wire.EndpointFromProto(m.Endpoint)
 		return load(l, &l.s.endpoints, string(v.ID), v, err, indexEndpoint)
+	case *pb.SnapshotItem_AdminCert:
+		v, err := wire.AdminCertFromProto(m.AdminCert)
+		return load(l, &l.s.adminCerts, v.ID, v, err, func(*State, swarmnet.AdminCert, emit) {})
 	case *pb.SnapshotItem_Freed:
 		a, ok := netip.AddrFromSlice(m.Freed.GetAddr())
 		if !ok {

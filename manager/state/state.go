@@ -23,6 +23,8 @@ type State struct {
 	tasks     table[*item[swarmnet.Task]]
 	endpoints table[*item[swarmnet.Endpoint]]
 
+	adminCerts table[*item[swarmnet.AdminCert]]
+
 	freed   table[freed]  // network, address: addresses that used to be held
 	entries table[*entry] // by entry id: results of the last entries
 	oldest  table[string] // by sequence: entry ids
@@ -59,6 +61,7 @@ func (s *State) share() {
 	s.services.share()
 	s.tasks.share()
 	s.endpoints.share()
+	s.adminCerts.share()
 	s.freed.share()
 	s.entries.share()
 	s.oldest.share()

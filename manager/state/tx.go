@@ -9,9 +9,10 @@ import (
 
 // Meta holds the time and the actor of a command, and the id of its log entry.
 type Meta struct {
-	At    time.Time
-	Actor string
-	ID    [16]byte
+	At     time.Time
+	Actor  string
+	Origin Origin
+	ID     [16]byte
 }
 
 // tx is a State that is being modified, with the changes so far. Commands check everything before they write, so no
@@ -42,6 +43,8 @@ func (x *tx) do(c Command) Result {
 		r.Err = reject(InvalidArgument, "an empty command")
 	case x.s.cluster == nil && !isCreateCluster(c):
 		r.Err = reject(FailedPrecondition, "there is no cluster yet: run swarmnet cluster init")
+	case x.s.revoked(x.m.Origin):
+		r.Err = reject(FailedPrecondition, "the caller's certificate was revoked")
 	default:
 		r.Err = c.apply(x)
 	}
@@ -83,7 +86,9 @@ func (x *tx) stamp(m *swarmnet.Meta, old *swarmnet.Meta) {
 
 func (x *tx) record(before, after Object) {
 	if !x.draft {
-		x.changes = append(x.changes, Change{Revision: x.s.revision, At: x.m.At, Actor: x.m.Actor, Before: before, After: after})
+		x.changes = append(x.changes, Change{
+			Revision: x.s.revision, At: x.m.At, Actor: x.m.Actor, Origin: x.m.Origin, Before: before, After: after,
+		})
 	}
 }
 

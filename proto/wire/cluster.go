@@ -64,6 +64,7 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 	return &pb.Cluster{
 		Id: string(c.ID), Meta: metaTo(c.Meta), Spec: ClusterSpecToProto(c.Spec),
 		Autolock: c.Autolock, UnlockKeys: words(c.UnlockKeys),
+		UnlistedCertsRevoked: c.UnlistedCertsRevoked,
 		Tokens: each(c.Tokens, func(t swarmnet.JoinToken) *pb.JoinToken {
 			return &pb.JoinToken{Role: RoleToProto(t.Role), SecretHash: octets(t.SecretHash), Secret: t.Secret}
 		}),
@@ -86,6 +87,7 @@ func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
 	return swarmnet.Cluster{
 		ID: swarmnet.ClusterID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.clusterSpec(m.GetSpec()),
 		Autolock: m.GetAutolock(), UnlockKeys: words(m.GetUnlockKeys()),
+		UnlistedCertsRevoked: m.GetUnlistedCertsRevoked(),
 		Tokens: each(m.GetTokens(), func(t *pb.JoinToken) swarmnet.JoinToken {
 			return swarmnet.JoinToken{Role: d.role(t.GetRole()), SecretHash: octets(t.GetSecretHash()), Secret: t.GetSecret()}
 		}),

@@ -18,6 +18,7 @@ import (
 // highest contains the highest value of each enumeration.
 var highest = map[reflect.Type]uint8{
 	reflect.TypeFor[swarmnet.Role]():             uint8(swarmnet.RoleManager),
+	reflect.TypeFor[swarmnet.AdminRole]():        uint8(swarmnet.AdminFull),
 	reflect.TypeFor[swarmnet.Availability]():     uint8(swarmnet.AvailabilityDrain),
 	reflect.TypeFor[swarmnet.NodeState]():        uint8(swarmnet.NodeDown),
 	reflect.TypeFor[swarmnet.ServiceMode]():      uint8(swarmnet.Global),
@@ -198,6 +199,7 @@ func identify(a *swarmnet.AssignmentSet) {
 }
 
 func TestRoundTrip(t *testing.T) {
+	roundTrip(t, AdminCertToProto, AdminCertFromProto)
 	roundTrip(t, NodeToProto, NodeFromProto)
 	roundTrip(t, NodeSpecToProto, NodeSpecFromProto)
 	roundTrip(t, NodeDescriptionToProto, NodeDescriptionFromProto)

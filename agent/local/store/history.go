@@ -11,6 +11,7 @@ type Event struct {
 	local.Event
 	At     time.Time
 	Number uint64
+	From   string // the user that requested it, if known
 }
 
 // remembered is the minimum number of events that are kept.
@@ -22,10 +23,10 @@ type history struct {
 	last   uint64
 }
 
-func (h *history) add(events []local.Event, at time.Time) {
+func (h *history) add(events []local.Event, at time.Time, from string) {
 	for _, e := range events {
 		h.last++
-		h.events = append(h.events, Event{e, at, h.last})
+		h.events = append(h.events, Event{e, at, h.last, from})
 	}
 	if len(h.events) > 2*remembered { // so that each event is moved once on average
 		h.events = append([]Event(nil), h.events[len(h.events)-remembered:]...)
@@ -49,7 +50,7 @@ func (s *Store) Events(after uint64) (events []Event, last uint64, more <-chan s
 func (s *Store) Tell(events ...local.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.history.add(events, time.Now())
+	s.history.add(events, time.Now(), "")
 	close(s.changed)
 	s.changed = make(chan struct{})
 }

@@ -93,6 +93,11 @@ func (s *Store) Read() local.State {
 // Step applies an operation f to the state. The new state is on disk when Step returns. After an error, nothing has
 // changed.
 func (s *Store) Step(f func(local.State) (local.State, error)) (local.State, error) {
+	return s.StepFrom("", f)
+}
+
+// StepFrom is Step for the request of a user. from describes that user in the events.
+func (s *Store) StepFrom(from string, f func(local.State) (local.State, error)) (local.State, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next, err := f(s.state)
@@ -106,7 +111,7 @@ func (s *Store) Step(f func(local.State) (local.State, error)) (local.State, err
 		}
 		return s.state, err
 	}
-	s.history.add(local.Events(s.state, next), time.Now())
+	s.history.add(local.Events(s.state, next), time.Now(), from)
 	s.state = next.ClearTouched()
 	if !changed {
 		return next, nil

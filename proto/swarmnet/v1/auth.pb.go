@@ -82,6 +82,62 @@ func (Caller) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_auth_proto_rawDescGZIP(), []int{0}
 }
 
+// AdminRole is the role of an admin certificate. Each role includes those before it.
+type AdminRole int32
+
+const (
+	AdminRole_ADMIN_ROLE_UNSPECIFIED AdminRole = 0
+	// It lists and inspects. The values of environment variables are hidden from it.
+	AdminRole_ADMIN_ROLE_READ_ONLY AdminRole = 1
+	// It also changes services and networks, reads logs and runs traces.
+	AdminRole_ADMIN_ROLE_OPERATOR AdminRole = 2
+	// It may do everything. Callers on the local socket have this role.
+	AdminRole_ADMIN_ROLE_ADMIN AdminRole = 3
+)
+
+// Enum value maps for AdminRole.
+var (
+	AdminRole_name = map[int32]string{
+		0: "ADMIN_ROLE_UNSPECIFIED",
+		1: "ADMIN_ROLE_READ_ONLY",
+		2: "ADMIN_ROLE_OPERATOR",
+		3: "ADMIN_ROLE_ADMIN",
+	}
+	AdminRole_value = map[string]int32{
+		"ADMIN_ROLE_UNSPECIFIED": 0,
+		"ADMIN_ROLE_READ_ONLY":   1,
+		"ADMIN_ROLE_OPERATOR":    2,
+		"ADMIN_ROLE_ADMIN":       3,
+	}
+)
+
+func (x AdminRole) Enum() *AdminRole {
+	p := new(AdminRole)
+	*p = x
+	return p
+}
+
+func (x AdminRole) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AdminRole) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_auth_proto_enumTypes[1].Descriptor()
+}
+
+func (AdminRole) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_auth_proto_enumTypes[1]
+}
+
+func (x AdminRole) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AdminRole.Descriptor instead.
+func (AdminRole) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_auth_proto_rawDescGZIP(), []int{1}
+}
+
 var file_swarmnet_v1_auth_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
@@ -89,6 +145,14 @@ var file_swarmnet_v1_auth_proto_extTypes = []protoimpl.ExtensionInfo{
 		Field:         50001,
 		Name:          "swarmnet.v1.allow",
 		Tag:           "varint,50001,rep,packed,name=allow,enum=swarmnet.v1.Caller",
+		Filename:      "swarmnet/v1/auth.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
+		ExtensionType: (*AdminRole)(nil),
+		Field:         50010,
+		Name:          "swarmnet.v1.least_role",
+		Tag:           "varint,50010,opt,name=least_role,enum=swarmnet.v1.AdminRole",
 		Filename:      "swarmnet/v1/auth.proto",
 	},
 }
@@ -99,6 +163,10 @@ var (
 	//
 	// repeated swarmnet.v1.Caller allow = 50001;
 	E_Allow = &file_swarmnet_v1_auth_proto_extTypes[0]
+	// Lowest role that a CALLER_ADMIN needs for the method. Default: admin.
+	//
+	// optional swarmnet.v1.AdminRole least_role = 50010;
+	E_LeastRole = &file_swarmnet_v1_auth_proto_extTypes[1]
 )
 
 var File_swarmnet_v1_auth_proto protoreflect.FileDescriptor
@@ -111,8 +179,15 @@ const file_swarmnet_v1_auth_proto_rawDesc = "" +
 	"\rCALLER_ANYONE\x10\x01\x12\x11\n" +
 	"\rCALLER_WORKER\x10\x02\x12\x12\n" +
 	"\x0eCALLER_MANAGER\x10\x03\x12\x10\n" +
-	"\fCALLER_ADMIN\x10\x04:K\n" +
-	"\x05allow\x12\x1e.google.protobuf.MethodOptions\x18ц\x03 \x03(\x0e2\x13.swarmnet.v1.CallerR\x05allowB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\fCALLER_ADMIN\x10\x04*p\n" +
+	"\tAdminRole\x12\x1a\n" +
+	"\x16ADMIN_ROLE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14ADMIN_ROLE_READ_ONLY\x10\x01\x12\x17\n" +
+	"\x13ADMIN_ROLE_OPERATOR\x10\x02\x12\x14\n" +
+	"\x10ADMIN_ROLE_ADMIN\x10\x03:K\n" +
+	"\x05allow\x12\x1e.google.protobuf.MethodOptions\x18ц\x03 \x03(\x0e2\x13.swarmnet.v1.CallerR\x05allow:W\n" +
+	"\n" +
+	"least_role\x12\x1e.google.protobuf.MethodOptions\x18چ\x03 \x01(\x0e2\x16.swarmnet.v1.AdminRoleR\tleastRoleB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_auth_proto_rawDescOnce sync.Once
@@ -126,18 +201,21 @@ func file_swarmnet_v1_auth_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_auth_proto_rawDescData
 }
 
-var file_swarmnet_v1_auth_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_swarmnet_v1_auth_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_swarmnet_v1_auth_proto_goTypes = []any{
 	(Caller)(0),                        // 0: swarmnet.v1.Caller
-	(*descriptorpb.MethodOptions)(nil), // 1: google.protobuf.MethodOptions
+	(AdminRole)(0),                     // 1: swarmnet.v1.AdminRole
+	(*descriptorpb.MethodOptions)(nil), // 2: google.protobuf.MethodOptions
 }
 var file_swarmnet_v1_auth_proto_depIdxs = []int32{
-	1, // 0: swarmnet.v1.allow:extendee -> google.protobuf.MethodOptions
-	0, // 1: swarmnet.v1.allow:type_name -> swarmnet.v1.Caller
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	1, // [1:2] is the sub-list for extension type_name
-	0, // [0:1] is the sub-list for extension extendee
+	2, // 0: swarmnet.v1.allow:extendee -> google.protobuf.MethodOptions
+	2, // 1: swarmnet.v1.least_role:extendee -> google.protobuf.MethodOptions
+	0, // 2: swarmnet.v1.allow:type_name -> swarmnet.v1.Caller
+	1, // 3: swarmnet.v1.least_role:type_name -> swarmnet.v1.AdminRole
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	2, // [2:4] is the sub-list for extension type_name
+	0, // [0:2] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
 }
 
@@ -151,9 +229,9 @@ func file_swarmnet_v1_auth_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_auth_proto_rawDesc), len(file_swarmnet_v1_auth_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   0,
-			NumExtensions: 1,
+			NumExtensions: 2,
 			NumServices:   0,
 		},
 		GoTypes:           file_swarmnet_v1_auth_proto_goTypes,

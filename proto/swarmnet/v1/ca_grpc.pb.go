@@ -36,7 +36,7 @@ type CAClient interface {
 	// Renew signs a new certificate for the calling node, with its desired role.
 	Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*Certificate, error)
 	// AdminCert signs a certificate for a user or a program. Its holder may call the methods for CALLER_ADMIN on the TLS
-	// port of every manager. It is valid for 90 days.
+	// port of every manager. It is valid for 90 days, and has the name and the role "admin": see Access for others.
 	AdminCert(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*Certificate, error)
 }
 
@@ -90,7 +90,7 @@ type CAServer interface {
 	// Renew signs a new certificate for the calling node, with its desired role.
 	Renew(context.Context, *RenewRequest) (*Certificate, error)
 	// AdminCert signs a certificate for a user or a program. Its holder may call the methods for CALLER_ADMIN on the TLS
-	// port of every manager. It is valid for 90 days.
+	// port of every manager. It is valid for 90 days, and has the name and the role "admin": see Access for others.
 	AdminCert(context.Context, *RenewRequest) (*Certificate, error)
 	mustEmbedUnimplementedCAServer()
 }

@@ -33,6 +33,7 @@ type Batch struct {
 	// Origin of the commands, as in Event.actor.
 	Actor         string     `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	Commands      []*Command `protobuf:"bytes,3,rep,name=commands,proto3" json:"commands,omitempty"`
+	Origin        *Origin    `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -88,6 +89,13 @@ func (x *Batch) GetCommands() []*Command {
 	return nil
 }
 
+func (x *Batch) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
 // Command is a change of the replicated state.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -134,6 +142,9 @@ type Command struct {
 	//	*Command_CreateAttachment
 	//	*Command_RemoveAttachment
 	//	*Command_DrainAttachment
+	//	*Command_CreateAdminCert
+	//	*Command_RevokeAdminCerts
+	//	*Command_RevokeUnlistedCerts
 	Command       isCommand_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -545,6 +556,33 @@ func (x *Command) GetDrainAttachment() *DrainAttachment {
 	return nil
 }
 
+func (x *Command) GetCreateAdminCert() *AdminCert {
+	if x != nil {
+		if x, ok := x.Command.(*Command_CreateAdminCert); ok {
+			return x.CreateAdminCert
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRevokeAdminCerts() string {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RevokeAdminCerts); ok {
+			return x.RevokeAdminCerts
+		}
+	}
+	return ""
+}
+
+func (x *Command) GetRevokeUnlistedCerts() bool {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RevokeUnlistedCerts); ok {
+			return x.RevokeUnlistedCerts
+		}
+	}
+	return false
+}
+
 type isCommand_Command interface {
 	isCommand_Command()
 }
@@ -717,6 +755,18 @@ type Command_DrainAttachment struct {
 	DrainAttachment *DrainAttachment `protobuf:"bytes,62,opt,name=drain_attachment,json=drainAttachment,proto3,oneof"`
 }
 
+type Command_CreateAdminCert struct {
+	CreateAdminCert *AdminCert `protobuf:"bytes,110,opt,name=create_admin_cert,json=createAdminCert,proto3,oneof"`
+}
+
+type Command_RevokeAdminCerts struct {
+	RevokeAdminCerts string `protobuf:"bytes,111,opt,name=revoke_admin_certs,json=revokeAdminCerts,proto3,oneof"`
+}
+
+type Command_RevokeUnlistedCerts struct {
+	RevokeUnlistedCerts bool `protobuf:"varint,112,opt,name=revoke_unlisted_certs,json=revokeUnlistedCerts,proto3,oneof"`
+}
+
 func (*Command_CreateCluster) isCommand_Command() {}
 
 func (*Command_UpdateCluster) isCommand_Command() {}
@@ -798,6 +848,12 @@ func (*Command_CreateAttachment) isCommand_Command() {}
 func (*Command_RemoveAttachment) isCommand_Command() {}
 
 func (*Command_DrainAttachment) isCommand_Command() {}
+
+func (*Command_CreateAdminCert) isCommand_Command() {}
+
+func (*Command_RevokeAdminCerts) isCommand_Command() {}
+
+func (*Command_RevokeUnlistedCerts) isCommand_Command() {}
 
 type UpdateCluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2545,6 +2601,7 @@ type SnapshotItem struct {
 	//	*SnapshotItem_Freed
 	//	*SnapshotItem_Entry
 	//	*SnapshotItem_Footer
+	//	*SnapshotItem_AdminCert
 	Item          isSnapshotItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2677,6 +2734,15 @@ func (x *SnapshotItem) GetFooter() *SnapshotFooter {
 	return nil
 }
 
+func (x *SnapshotItem) GetAdminCert() *AdminCert {
+	if x != nil {
+		if x, ok := x.Item.(*SnapshotItem_AdminCert); ok {
+			return x.AdminCert
+		}
+	}
+	return nil
+}
+
 type isSnapshotItem_Item interface {
 	isSnapshotItem_Item()
 }
@@ -2721,6 +2787,10 @@ type SnapshotItem_Footer struct {
 	Footer *SnapshotFooter `protobuf:"bytes,10,opt,name=footer,proto3,oneof"`
 }
 
+type SnapshotItem_AdminCert struct {
+	AdminCert *AdminCert `protobuf:"bytes,11,opt,name=admin_cert,json=adminCert,proto3,oneof"`
+}
+
 func (*SnapshotItem_Header) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Cluster) isSnapshotItem_Item() {}
@@ -2740,6 +2810,8 @@ func (*SnapshotItem_Freed) isSnapshotItem_Item() {}
 func (*SnapshotItem_Entry) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Footer) isSnapshotItem_Item() {}
+
+func (*SnapshotItem_AdminCert) isSnapshotItem_Item() {}
 
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3003,11 +3075,12 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"{\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb2\x01\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
-	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\"\x92\x14\n" +
+	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xd0\x15\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -3059,7 +3132,10 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"removeTask\x12L\n" +
 	"\x11create_attachment\x18< \x01(\v2\x1d.swarmnet.v1.CreateAttachmentH\x00R\x10createAttachment\x12L\n" +
 	"\x11remove_attachment\x18= \x01(\v2\x1d.swarmnet.v1.RemoveAttachmentH\x00R\x10removeAttachment\x12I\n" +
-	"\x10drain_attachment\x18> \x01(\v2\x1c.swarmnet.v1.DrainAttachmentH\x00R\x0fdrainAttachmentB\t\n" +
+	"\x10drain_attachment\x18> \x01(\v2\x1c.swarmnet.v1.DrainAttachmentH\x00R\x0fdrainAttachment\x12J\n" +
+	"\x11create_admin_cert\x18n \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\x0fcreateAdminCert\x124\n" +
+	"\x12revoke_admin_certs\x18o \x01(\tB\x04\x90\xb5\x18\x03H\x00R\x10revokeAdminCerts\x12:\n" +
+	"\x15revoke_unlisted_certs\x18p \x01(\bB\x04\x90\xb5\x18\x03H\x00R\x13revokeUnlistedCertsB\t\n" +
 	"\acommand\"W\n" +
 	"\rUpdateCluster\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x18\n" +
@@ -3180,7 +3256,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\"\x87\x04\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\xc6\x04\n" +
 	"\fSnapshotItem\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.swarmnet.v1.SnapshotHeaderH\x00R\x06header\x120\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\acluster\x12'\n" +
@@ -3192,7 +3268,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05freed\x18\b \x01(\v2\x19.swarmnet.v1.FreedAddressH\x00R\x05freed\x121\n" +
 	"\x05entry\x18\t \x01(\v2\x19.swarmnet.v1.AppliedEntryH\x00R\x05entry\x125\n" +
 	"\x06footer\x18\n" +
-	" \x01(\v2\x1b.swarmnet.v1.SnapshotFooterH\x00R\x06footerB\x06\n" +
+	" \x01(\v2\x1b.swarmnet.v1.SnapshotFooterH\x00R\x06footer\x12=\n" +
+	"\n" +
+	"admin_cert\x18\v \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\tadminCertB\x06\n" +
 	"\x04item\"\x82\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -3264,103 +3342,108 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*AppliedEntry)(nil),          // 34: swarmnet.v1.AppliedEntry
 	(*SnapshotFooter)(nil),        // 35: swarmnet.v1.SnapshotFooter
 	(*timestamppb.Timestamp)(nil), // 36: google.protobuf.Timestamp
-	(*Cluster)(nil),               // 37: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 38: swarmnet.v1.ClusterSpec
-	(*Node)(nil),                  // 39: swarmnet.v1.Node
-	(*Network)(nil),               // 40: swarmnet.v1.Network
-	(*Service)(nil),               // 41: swarmnet.v1.Service
-	(*Task)(nil),                  // 42: swarmnet.v1.Task
-	(*JoinToken)(nil),             // 43: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 44: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 45: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 46: swarmnet.v1.Role
-	(*NodeDescription)(nil),       // 47: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 48: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 49: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 50: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 51: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 52: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 53: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 54: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 55: swarmnet.v1.UpdateStatus
-	(*Endpoint)(nil),              // 56: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 57: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 58: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 59: swarmnet.v1.NetworkAttachment
+	(*Origin)(nil),                // 37: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 38: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 39: swarmnet.v1.ClusterSpec
+	(*Node)(nil),                  // 40: swarmnet.v1.Node
+	(*Network)(nil),               // 41: swarmnet.v1.Network
+	(*Service)(nil),               // 42: swarmnet.v1.Service
+	(*Task)(nil),                  // 43: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 44: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 45: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 46: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 47: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 48: swarmnet.v1.Role
+	(*NodeDescription)(nil),       // 49: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 50: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 51: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 52: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 53: swarmnet.v1.Subnet
+	(*ServiceSpec)(nil),           // 54: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 55: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 56: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 57: swarmnet.v1.UpdateStatus
+	(*Endpoint)(nil),              // 58: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 59: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 60: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 61: swarmnet.v1.NetworkAttachment
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	36, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	37, // 2: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	38, // 3: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
-	3,  // 4: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
-	4,  // 5: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	2,  // 6: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	39, // 7: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
-	5,  // 8: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
-	6,  // 9: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
-	7,  // 10: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
-	8,  // 11: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
-	9,  // 12: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
-	10, // 13: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
-	11, // 14: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
-	13, // 15: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
-	14, // 16: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
-	15, // 17: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
-	12, // 18: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
-	40, // 19: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
-	16, // 20: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	41, // 21: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
-	17, // 22: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	18, // 23: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	19, // 24: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	20, // 25: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	42, // 26: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	21, // 27: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	22, // 28: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	23, // 29: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	24, // 30: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	25, // 31: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	26, // 32: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	27, // 33: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	28, // 34: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	38, // 35: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	43, // 36: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	44, // 37: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	45, // 38: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	46, // 39: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	46, // 40: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	47, // 41: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	48, // 42: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	49, // 43: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	36, // 44: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	50, // 45: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	51, // 46: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	52, // 47: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	53, // 48: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	54, // 49: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	55, // 50: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	56, // 51: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	57, // 52: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	58, // 53: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	59, // 54: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	30, // 55: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	32, // 56: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	37, // 57: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	39, // 58: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	40, // 59: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	41, // 60: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	42, // 61: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	56, // 62: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	33, // 63: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	34, // 64: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	35, // 65: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	29, // 66: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	37, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	38, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	39, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
+	4,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
+	2,  // 7: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
+	40, // 8: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	5,  // 9: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
+	6,  // 10: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
+	7,  // 11: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
+	8,  // 12: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
+	9,  // 13: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
+	10, // 14: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
+	11, // 15: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
+	13, // 16: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
+	14, // 17: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
+	15, // 18: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
+	12, // 19: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
+	41, // 20: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	16, // 21: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
+	42, // 22: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	17, // 23: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
+	18, // 24: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	19, // 25: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	20, // 26: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	43, // 27: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	21, // 28: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	22, // 29: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	23, // 30: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	24, // 31: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	25, // 32: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	26, // 33: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	27, // 34: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	28, // 35: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	44, // 36: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	39, // 37: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	45, // 38: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	46, // 39: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	47, // 40: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	48, // 41: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	48, // 42: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	49, // 43: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	50, // 44: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	51, // 45: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	36, // 46: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	52, // 47: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	53, // 48: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	54, // 49: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	55, // 50: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	56, // 51: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	57, // 52: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	58, // 53: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	59, // 54: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	60, // 55: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	61, // 56: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	30, // 57: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	32, // 58: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	38, // 59: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	40, // 60: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	41, // 61: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	42, // 62: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	43, // 63: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	58, // 64: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	33, // 65: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	34, // 66: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	35, // 67: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	44, // 68: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	29, // 69: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -3368,6 +3451,7 @@ func file_swarmnet_v1_command_proto_init() {
 	if File_swarmnet_v1_command_proto != nil {
 		return
 	}
+	file_swarmnet_v1_access_proto_init()
 	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_command_proto_msgTypes[1].OneofWrappers = []any{
@@ -3412,6 +3496,9 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_CreateAttachment)(nil),
 		(*Command_RemoveAttachment)(nil),
 		(*Command_DrainAttachment)(nil),
+		(*Command_CreateAdminCert)(nil),
+		(*Command_RevokeAdminCerts)(nil),
+		(*Command_RevokeUnlistedCerts)(nil),
 	}
 	file_swarmnet_v1_command_proto_msgTypes[31].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
@@ -3424,6 +3511,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*SnapshotItem_Freed)(nil),
 		(*SnapshotItem_Entry)(nil),
 		(*SnapshotItem_Footer)(nil),
+		(*SnapshotItem_AdminCert)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1882,8 +1882,8 @@ type Event struct {
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Time of the change.
 	At *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
-	// Type of the object: "cluster", "node", "network", "service", "task" or "endpoint". In events of a single node:
-	// "node", "network" or "sandbox".
+	// Type of the object: "cluster", "node", "network", "service", "task", "endpoint" or "admin-cert". In events of a
+	// single node: "node", "network" or "sandbox".
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// "create", "update" or "remove". In events of a single node also "start", "stop", "die", "rename", "connect",
 	// "disconnect", and "drift" if the node has repaired its kernel state.
@@ -1892,7 +1892,7 @@ type Event struct {
 	Id string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
 	// Name of the object.
 	Name string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
-	// Origin of the change, such as "local" for a user on the node, "admin:ID" or "node:ID".
+	// Origin of the change, such as "local" for a user on the node, "admin:NAME" or "node:ID".
 	Actor string `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
 	// Description of the object or the change, for users.
 	Detail string `protobuf:"bytes,8,opt,name=detail,proto3" json:"detail,omitempty"`
@@ -1908,7 +1908,11 @@ type Event struct {
 	//	*Event_Service
 	//	*Event_Task
 	//	*Event_Endpoint
-	Object        isEvent_Object `protobuf_oneof:"object"`
+	Object isEvent_Object `protobuf_oneof:"object"`
+	// The call that made the change. Absent for changes by planners and members, and below feature level 3.
+	Origin *Origin `protobuf:"bytes,16,opt,name=origin,proto3" json:"origin,omitempty"`
+	// The settings that were changed, or those of a new object. Of labels and variables, at most 64 are listed.
+	Changes       []*FieldChange `protobuf:"bytes,17,rep,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2067,6 +2071,20 @@ func (x *Event) GetEndpoint() *Endpoint {
 	return nil
 }
 
+func (x *Event) GetOrigin() *Origin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+func (x *Event) GetChanges() []*FieldChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
 type isEvent_Object interface {
 	isEvent_Object()
 }
@@ -2112,6 +2130,70 @@ func (*Event_Service) isEvent_Object() {}
 func (*Event_Task) isEvent_Object() {}
 
 func (*Event_Endpoint) isEvent_Object() {}
+
+// FieldChange is the change of one setting, for users. Texts are cut after 512 bytes. Secrets read "(hidden)".
+type FieldChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the setting, such as "Replicas" or "Labels[zone]".
+	Field string `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
+	// Value before the change. Empty: there was none.
+	Old string `protobuf:"bytes,2,opt,name=old,proto3" json:"old,omitempty"`
+	// Value after the change. Empty: there is none.
+	New           string `protobuf:"bytes,3,opt,name=new,proto3" json:"new,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FieldChange) Reset() {
+	*x = FieldChange{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FieldChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FieldChange) ProtoMessage() {}
+
+func (x *FieldChange) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
+func (*FieldChange) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *FieldChange) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *FieldChange) GetOld() string {
+	if x != nil {
+		return x.Old
+	}
+	return ""
+}
+
+func (x *FieldChange) GetNew() string {
+	if x != nil {
+		return x.New
+	}
+	return ""
+}
 
 var File_swarmnet_v1_control_proto protoreflect.FileDescriptor
 
@@ -2250,7 +2332,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"since_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tsinceTime\x120\n" +
 	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1c\n" +
 	"\tremaining\x18\x04 \x01(\rR\tremaining\x12\x18\n" +
-	"\aobjects\x18\x05 \x01(\bR\aobjects\"\x92\x04\n" +
+	"\aobjects\x18\x05 \x01(\bR\aobjects\"\xf3\x04\n" +
 	"\x05Event\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12*\n" +
 	"\x02at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x12\n" +
@@ -2267,37 +2349,44 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\anetwork\x18\f \x01(\v2\x14.swarmnet.v1.NetworkH\x00R\anetwork\x120\n" +
 	"\aservice\x18\r \x01(\v2\x14.swarmnet.v1.ServiceH\x00R\aservice\x12'\n" +
 	"\x04task\x18\x0e \x01(\v2\x11.swarmnet.v1.TaskH\x00R\x04task\x123\n" +
-	"\bendpoint\x18\x0f \x01(\v2\x15.swarmnet.v1.EndpointH\x00R\bendpointB\b\n" +
-	"\x06object2\xab\x0e\n" +
-	"\aControl\x12I\n" +
+	"\bendpoint\x18\x0f \x01(\v2\x15.swarmnet.v1.EndpointH\x00R\bendpoint\x12+\n" +
+	"\x06origin\x18\x10 \x01(\v2\x13.swarmnet.v1.OriginR\x06origin\x122\n" +
+	"\achanges\x18\x11 \x03(\v2\x18.swarmnet.v1.FieldChangeR\achangesB\b\n" +
+	"\x06object\"G\n" +
+	"\vFieldChange\x12\x14\n" +
+	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
+	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\xf7\x0e\n" +
+	"\aControl\x12M\n" +
 	"\n" +
-	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
+	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
 	"\rUpdateCluster\x12!.swarmnet.v1.UpdateClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
-	"\fGetJoinToken\x12 .swarmnet.v1.GetJoinTokenRequest\x1a!.swarmnet.v1.GetJoinTokenResponse\"\x05\x8a\xb5\x18\x01\x04\x12Q\n" +
-	"\tListNodes\x12\x1d.swarmnet.v1.ListNodesRequest\x1a\x1e.swarmnet.v1.ListNodesResponse\"\x05\x8a\xb5\x18\x01\x04\x12;\n" +
-	"\aGetNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x11.swarmnet.v1.Node\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
+	"\fGetJoinToken\x12 .swarmnet.v1.GetJoinTokenRequest\x1a!.swarmnet.v1.GetJoinTokenResponse\"\x05\x8a\xb5\x18\x01\x04\x12U\n" +
+	"\tListNodes\x12\x1d.swarmnet.v1.ListNodesRequest\x1a\x1e.swarmnet.v1.ListNodesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12?\n" +
+	"\aGetNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x11.swarmnet.v1.Node\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12F\n" +
 	"\n" +
 	"UpdateNode\x12\x1e.swarmnet.v1.UpdateNodeRequest\x1a\x11.swarmnet.v1.Node\"\x05\x8a\xb5\x18\x01\x04\x12T\n" +
 	"\n" +
-	"RemoveNode\x12\x1e.swarmnet.v1.RemoveNodeRequest\x1a\x1f.swarmnet.v1.RemoveNodeResponse\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
-	"\bDiffNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x15.swarmnet.v1.NodeDiff\"\x06\x8a\xb5\x18\x02\x04\x03\x12O\n" +
-	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
-	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
+	"RemoveNode\x12\x1e.swarmnet.v1.RemoveNodeRequest\x1a\x1f.swarmnet.v1.RemoveNodeResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
+	"\bDiffNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x15.swarmnet.v1.NodeDiff\"\n" +
+	"\x8a\xb5\x18\x02\x04\x03е\x18\x01\x12S\n" +
+	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
+	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
-	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\x05\x8a\xb5\x18\x01\x04\x12R\n" +
-	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
-	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
-	"\fListServices\x12 .swarmnet.v1.ListServicesRequest\x1a!.swarmnet.v1.ListServicesResponse\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
+	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12V\n" +
+	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
+	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
+	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
+	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
+	"\fListServices\x12 .swarmnet.v1.ListServicesRequest\x1a!.swarmnet.v1.ListServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
-	"GetService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\x05\x8a\xb5\x18\x01\x04\x12K\n" +
-	"\vWaitService\x12\x1f.swarmnet.v1.WaitServiceRequest\x1a\x14.swarmnet.v1.Service\"\x05\x8a\xb5\x18\x01\x04\x12R\n" +
-	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\x05\x8a\xb5\x18\x01\x04\x12T\n" +
-	"\vServiceLogs\x12\x1f.swarmnet.v1.ServiceLogsRequest\x1a\x1b.swarmnet.v1.ServiceLogLine\"\x05\x8a\xb5\x18\x01\x040\x01\x12Q\n" +
-	"\tListTasks\x12\x1d.swarmnet.v1.ListTasksRequest\x1a\x1e.swarmnet.v1.ListTasksResponse\"\x05\x8a\xb5\x18\x01\x04\x12]\n" +
-	"\rListEndpoints\x12!.swarmnet.v1.ListEndpointsRequest\x1a\".swarmnet.v1.ListEndpointsResponse\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
-	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\x05\x8a\xb5\x18\x01\x040\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"GetService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
+	"\vWaitService\x12\x1f.swarmnet.v1.WaitServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12V\n" +
+	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
+	"\vServiceLogs\x12\x1f.swarmnet.v1.ServiceLogsRequest\x1a\x1b.swarmnet.v1.ServiceLogLine\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01\x12U\n" +
+	"\tListTasks\x12\x1d.swarmnet.v1.ListTasksRequest\x1a\x1e.swarmnet.v1.ListTasksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12a\n" +
+	"\rListEndpoints\x12!.swarmnet.v1.ListEndpointsRequest\x1a\".swarmnet.v1.ListEndpointsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
+	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_control_proto_rawDescOnce sync.Once
@@ -2311,7 +2400,7 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ObjectRef)(nil),             // 0: swarmnet.v1.ObjectRef
 	(*GetClusterRequest)(nil),     // 1: swarmnet.v1.GetClusterRequest
@@ -2342,113 +2431,117 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ListEndpointsResponse)(nil), // 26: swarmnet.v1.ListEndpointsResponse
 	(*EventsRequest)(nil),         // 27: swarmnet.v1.EventsRequest
 	(*Event)(nil),                 // 28: swarmnet.v1.Event
-	(*ClusterSpec)(nil),           // 29: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil), // 30: google.protobuf.FieldMask
-	(Role)(0),                     // 31: swarmnet.v1.Role
-	(Availability)(0),             // 32: swarmnet.v1.Availability
-	(NodeState)(0),                // 33: swarmnet.v1.NodeState
-	(*Node)(nil),                  // 34: swarmnet.v1.Node
-	(*NodeSpec)(nil),              // 35: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),           // 36: swarmnet.v1.NetworkSpec
-	(*Network)(nil),               // 37: swarmnet.v1.Network
-	(*ServiceSpec)(nil),           // 38: swarmnet.v1.ServiceSpec
-	(ServiceMode)(0),              // 39: swarmnet.v1.ServiceMode
-	(*Service)(nil),               // 40: swarmnet.v1.Service
-	(*durationpb.Duration)(nil),   // 41: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 42: google.protobuf.Timestamp
-	(DesiredState)(0),             // 43: swarmnet.v1.DesiredState
-	(TaskState)(0),                // 44: swarmnet.v1.TaskState
-	(*Task)(nil),                  // 45: swarmnet.v1.Task
-	(*Endpoint)(nil),              // 46: swarmnet.v1.Endpoint
-	(*Cluster)(nil),               // 47: swarmnet.v1.Cluster
-	(*NodeDiff)(nil),              // 48: swarmnet.v1.NodeDiff
+	(*FieldChange)(nil),           // 29: swarmnet.v1.FieldChange
+	(*ClusterSpec)(nil),           // 30: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil), // 31: google.protobuf.FieldMask
+	(Role)(0),                     // 32: swarmnet.v1.Role
+	(Availability)(0),             // 33: swarmnet.v1.Availability
+	(NodeState)(0),                // 34: swarmnet.v1.NodeState
+	(*Node)(nil),                  // 35: swarmnet.v1.Node
+	(*NodeSpec)(nil),              // 36: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),           // 37: swarmnet.v1.NetworkSpec
+	(*Network)(nil),               // 38: swarmnet.v1.Network
+	(*ServiceSpec)(nil),           // 39: swarmnet.v1.ServiceSpec
+	(ServiceMode)(0),              // 40: swarmnet.v1.ServiceMode
+	(*Service)(nil),               // 41: swarmnet.v1.Service
+	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
+	(DesiredState)(0),             // 44: swarmnet.v1.DesiredState
+	(TaskState)(0),                // 45: swarmnet.v1.TaskState
+	(*Task)(nil),                  // 46: swarmnet.v1.Task
+	(*Endpoint)(nil),              // 47: swarmnet.v1.Endpoint
+	(*Cluster)(nil),               // 48: swarmnet.v1.Cluster
+	(*Origin)(nil),                // 49: swarmnet.v1.Origin
+	(*NodeDiff)(nil),              // 50: swarmnet.v1.NodeDiff
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
-	29, // 0: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	30, // 1: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	31, // 2: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	31, // 3: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	32, // 4: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	33, // 5: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	34, // 6: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	30, // 0: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	31, // 1: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	32, // 2: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	32, // 3: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	33, // 4: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	34, // 5: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	35, // 6: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
 	6,  // 7: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	35, // 8: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	30, // 9: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	36, // 10: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	37, // 11: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	38, // 12: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	38, // 13: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	30, // 14: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	39, // 15: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	40, // 16: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	41, // 17: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	42, // 18: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	42, // 19: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	43, // 20: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	44, // 21: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	45, // 22: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	46, // 23: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	46, // 24: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	42, // 25: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	42, // 26: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	42, // 27: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	47, // 28: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	34, // 29: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	37, // 30: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	40, // 31: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	45, // 32: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	46, // 33: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	1,  // 34: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	2,  // 35: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	3,  // 36: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	5,  // 37: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,  // 38: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	8,  // 39: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	9,  // 40: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,  // 41: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	11, // 42: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	12, // 43: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,  // 44: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	0,  // 45: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	15, // 46: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	16, // 47: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	0,  // 48: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	17, // 49: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,  // 50: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	19, // 51: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,  // 52: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	21, // 53: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	23, // 54: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	25, // 55: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	27, // 56: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	47, // 57: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	47, // 58: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	4,  // 59: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	7,  // 60: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	34, // 61: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	34, // 62: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	10, // 63: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	48, // 64: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	37, // 65: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	13, // 66: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	37, // 67: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	14, // 68: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	40, // 69: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	40, // 70: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	40, // 71: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	18, // 72: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	40, // 73: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	40, // 74: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	20, // 75: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	22, // 76: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	24, // 77: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	26, // 78: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	28, // 79: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	57, // [57:80] is the sub-list for method output_type
-	34, // [34:57] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	36, // 8: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	31, // 9: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	37, // 10: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	38, // 11: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	39, // 12: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	39, // 13: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	31, // 14: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	40, // 15: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	41, // 16: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	42, // 17: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	43, // 18: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	43, // 19: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	44, // 20: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	45, // 21: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	46, // 22: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	47, // 23: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	47, // 24: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	43, // 25: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	43, // 26: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	43, // 27: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	48, // 28: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	35, // 29: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	38, // 30: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	41, // 31: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	46, // 32: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	47, // 33: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	49, // 34: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	29, // 35: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	1,  // 36: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	2,  // 37: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	3,  // 38: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	5,  // 39: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,  // 40: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	8,  // 41: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	9,  // 42: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,  // 43: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	11, // 44: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	12, // 45: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,  // 46: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	0,  // 47: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	15, // 48: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	16, // 49: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	0,  // 50: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	17, // 51: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,  // 52: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	19, // 53: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,  // 54: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	21, // 55: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	23, // 56: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	25, // 57: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	27, // 58: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	48, // 59: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	48, // 60: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	4,  // 61: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	7,  // 62: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	35, // 63: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	35, // 64: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	10, // 65: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	50, // 66: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	38, // 67: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	13, // 68: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	38, // 69: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	14, // 70: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	41, // 71: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	41, // 72: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	41, // 73: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	18, // 74: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	41, // 75: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	41, // 76: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	20, // 77: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	22, // 78: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	24, // 79: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	26, // 80: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	28, // 81: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	59, // [59:82] is the sub-list for method output_type
+	36, // [36:59] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -2472,7 +2565,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -245,11 +245,11 @@ const file_swarmnet_v1_diagnosis_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\brepaired\x18\x02 \x01(\x04R\brepaired\x12*\n" +
 	"\x06events\x18\x03 \x03(\v2\x12.swarmnet.v1.EventR\x06events\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error2\xa7\x01\n" +
-	"\tDiagnosis\x12K\n" +
-	"\tTraceTask\x12\x1d.swarmnet.v1.TraceTaskRequest\x1a\x18.swarmnet.v1.TraceResult\"\x05\x8a\xb5\x18\x01\x04\x12M\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error2\xaf\x01\n" +
+	"\tDiagnosis\x12O\n" +
+	"\tTraceTask\x12\x1d.swarmnet.v1.TraceTaskRequest\x1a\x18.swarmnet.v1.TraceResult\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12Q\n" +
 	"\n" +
-	"WatchDrift\x12\x1e.swarmnet.v1.WatchDriftRequest\x1a\x16.swarmnet.v1.NodeDrift\"\x05\x8a\xb5\x18\x01\x040\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"WatchDrift\x12\x1e.swarmnet.v1.WatchDriftRequest\x1a\x16.swarmnet.v1.NodeDrift\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_diagnosis_proto_rawDescOnce sync.Once

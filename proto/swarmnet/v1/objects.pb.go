@@ -5239,9 +5239,11 @@ type Cluster struct {
 	// A manager needs the unlock key after each start. See the service Autolock.
 	Autolock bool `protobuf:"varint,30,opt,name=autolock,proto3" json:"autolock,omitempty"`
 	// The last unlock keys, the newest first. Responses and events leave them out.
-	UnlockKeys    []string `protobuf:"bytes,31,rep,name=unlock_keys,json=unlockKeys,proto3" json:"unlock_keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	UnlockKeys []string `protobuf:"bytes,31,rep,name=unlock_keys,json=unlockKeys,proto3" json:"unlock_keys,omitempty"`
+	// Admin certificates without a record are refused. They were issued below feature level 3.
+	UnlistedCertsRevoked bool `protobuf:"varint,40,opt,name=unlisted_certs_revoked,json=unlistedCertsRevoked,proto3" json:"unlisted_certs_revoked,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -5351,6 +5353,77 @@ func (x *Cluster) GetUnlockKeys() []string {
 	return nil
 }
 
+func (x *Cluster) GetUnlistedCertsRevoked() bool {
+	if x != nil {
+		return x.UnlistedCertsRevoked
+	}
+	return false
+}
+
+// Origin describes the call that has made a change.
+type Origin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// IP address of the client, or its user on the local socket, such as "uid=1000(alice)".
+	From string `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	// Name of the manager that the client called.
+	Via string `protobuf:"bytes,2,opt,name=via,proto3" json:"via,omitempty"`
+	// Id of the client's admin certificate, or "unlisted" for one without a record. Empty: it used none.
+	Cert          string `protobuf:"bytes,3,opt,name=cert,proto3" json:"cert,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Origin) Reset() {
+	*x = Origin{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Origin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Origin) ProtoMessage() {}
+
+func (x *Origin) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Origin.ProtoReflect.Descriptor instead.
+func (*Origin) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *Origin) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Origin) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
+}
+
+func (x *Origin) GetCert() string {
+	if x != nil {
+		return x.Cert
+	}
+	return ""
+}
+
 // ClusterView is the part of Cluster that every node gets from its manager.
 type ClusterView struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5382,7 +5455,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5394,7 +5467,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5407,7 +5480,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ClusterView) GetId() string {
@@ -5512,7 +5585,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5597,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5610,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -5632,7 +5705,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5644,7 +5717,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5657,7 +5730,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Sandbox) GetId() string {
@@ -5766,7 +5839,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +5851,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +5864,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -5836,7 +5909,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5848,7 +5921,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5861,7 +5934,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Claim) GetOwner() string {
@@ -5924,7 +5997,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +6009,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +6022,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -5995,7 +6068,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6007,7 +6080,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6020,7 +6093,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Difference) GetPart() string {
@@ -6061,7 +6134,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6073,7 +6146,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6086,7 +6159,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -6500,7 +6573,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x14CertificateAuthority\x12\x1b\n" +
 	"\troot_cert\x18\x01 \x01(\fR\brootCert\x12\x19\n" +
 	"\broot_key\x18\x02 \x01(\fR\arootKey\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\tR\x06digest\"\xc5\x03\n" +
+	"\x06digest\x18\x03 \x01(\tR\x06digest\"\x81\x04\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -6514,7 +6587,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12 \n" +
 	"\bautolock\x18\x1e \x01(\bB\x04\x90\xb5\x18\x03R\bautolock\x12%\n" +
 	"\vunlock_keys\x18\x1f \x03(\tB\x04\x90\xb5\x18\x03R\n" +
-	"unlockKeys\"\xdf\x03\n" +
+	"unlockKeys\x12:\n" +
+	"\x16unlisted_certs_revoked\x18( \x01(\bB\x04\x90\xb5\x18\x03R\x14unlistedCertsRevoked\"B\n" +
+	"\x06Origin\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x10\n" +
+	"\x03via\x18\x02 \x01(\tR\x03via\x12\x12\n" +
+	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xdf\x03\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -6706,7 +6784,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -6771,35 +6849,36 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*GossipKey)(nil),             // 60: swarmnet.v1.GossipKey
 	(*CertificateAuthority)(nil),  // 61: swarmnet.v1.CertificateAuthority
 	(*Cluster)(nil),               // 62: swarmnet.v1.Cluster
-	(*ClusterView)(nil),           // 63: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 64: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 65: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 66: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 67: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 68: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 69: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 70: swarmnet.v1.Encryption
-	nil,                           // 71: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 72: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 73: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 74: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 75: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 76: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 77: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 78: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 79: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 80: google.protobuf.Duration
+	(*Origin)(nil),                // 63: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 64: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 65: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 66: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 67: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 68: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 69: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 70: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 71: swarmnet.v1.Encryption
+	nil,                           // 72: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 73: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 74: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 75: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 76: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 77: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 78: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 79: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 80: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 81: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	79,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	79,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	71,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	80,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	80,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	72,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	18,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	48,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	79,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	80,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
 	19,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	20,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
 	21,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
@@ -6811,13 +6890,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	18,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	18,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	72,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	73,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	74,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	73,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	74,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	75,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	26,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	18,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	18,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	75,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	76,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	19,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	27,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	28,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -6829,11 +6908,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	80,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	81,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	80,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	76,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	81,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	77,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	47,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	33,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -6842,8 +6921,8 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	34,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	34,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	79,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	79,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	80,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	80,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	19,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	35,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	35,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -6854,22 +6933,22 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	80,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	80,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	80,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	80,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	80,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	81,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	81,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	81,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	81,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	81,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
 	14,  // 68: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	77,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	78,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	43,  // 70: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	44,  // 71: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	41,  // 72: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	45,  // 73: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	42,  // 74: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	80,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	81,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	50,  // 76: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	51,  // 77: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	78,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	79,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	52,  // 79: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	53,  // 80: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	46,  // 81: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
@@ -6878,7 +6957,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	15,  // 84: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	54,  // 85: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	10,  // 86: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	79,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	80,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	13,  // 88: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	19,  // 89: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
 	47,  // 90: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
@@ -6886,16 +6965,16 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	32,  // 92: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	11,  // 93: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	55,  // 94: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	79,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	79,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	80,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	80,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	33,  // 97: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
 	18,  // 98: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	57,  // 99: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	80,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	80,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	80,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	80,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	70,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	81,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	81,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	81,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	81,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	71,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 105: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
 	19,  // 106: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
 	58,  // 107: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
@@ -6903,28 +6982,28 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	60,  // 109: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
 	61,  // 110: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	60,  // 111: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	80,  // 112: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	81,  // 112: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
 	29,  // 113: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	70,  // 114: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	71,  // 114: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
 	18,  // 115: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
 	47,  // 116: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
 	16,  // 117: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
 	33,  // 118: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	32,  // 119: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
 	19,  // 120: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	64,  // 121: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	65,  // 121: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
 	30,  // 122: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
 	32,  // 123: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
 	17,  // 124: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
 	55,  // 125: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	79,  // 126: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	79,  // 127: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	66,  // 128: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	67,  // 129: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	80,  // 126: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	80,  // 127: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	67,  // 128: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	68,  // 129: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
 	32,  // 130: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	69,  // 131: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	70,  // 131: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
 	24,  // 132: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	80,  // 133: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	81,  // 133: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
 	134, // [134:134] is the sub-list for method output_type
 	134, // [134:134] is the sub-list for method input_type
 	134, // [134:134] is the sub-list for extension type_name
@@ -6947,7 +7026,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      18,
-			NumMessages:   61,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

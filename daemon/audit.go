@@ -1,0 +1,52 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/audit"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/rpcauth"
+)
+
+// auditPosition is the file in the data directory with the last revision that the audit log has.
+const auditPosition = "audit-position"
+
+// openAudit opens the audit log. It returns nil if none is configured.
+func (c Config) openAudit() (*audit.Log, error) {
+	if c.AuditLog == "" {
+		return nil, nil
+	}
+	l, err := audit.Open(audit.Config{
+		Target: c.AuditLog, Node: c.Hostname, PositionFile: filepath.Join(c.DataDir, auditPosition), Logger: c.Logger,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("--audit-log %q: %w", c.AuditLog, err)
+	}
+	return l, nil
+}
+
+// auditFindings returns the state of the audit log for doctor.
+func (d *daemon) auditFindings() []doctor.Finding {
+	if d.audit == nil {
+		return nil
+	}
+	f := doctor.Finding{Check: "audit-log", Verdict: doctor.OK, Found: "written to " + d.cfg.AuditLog}
+	if err := d.audit.Err(); err != nil {
+		f.Verdict, f.Found = doctor.Wrong, "cannot be written: "+err.Error()
+		f.Cure = "remove the cause before you restart the daemon: it keeps the records in memory, and then writes them"
+	}
+	return []doctor.Finding{f}
+}
+
+func (d *daemon) collectAudit(s *metrics.Scrape) {
+	s.AddBool(metrics.AuditLogFailing, d.audit != nil && d.audit.Err() != nil)
+}
+
+// step applies a caller's operation to the node's own objects. Its events name the caller.
+func (s *localServer) step(ctx context.Context, f func(local.State) (local.State, error)) (local.State, error) {
+	return s.d.local.StepFrom(rpcauth.Peer(ctx).From, f)
+}

@@ -1,0 +1,139 @@
+package manager
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+	"github.com/swarmnet/swarmnet/rpcauth"
+)
+
+const maxAdminCertExpiry = 10 * 366 * 24 * time.Hour
+
+// AccessServer returns the API for admin certificates. The daemon also serves it on the local socket.
+func (m *Manager) AccessServer() pb.AccessServer { return accessServer{m: m} }
+
+type accessServer struct {
+	pb.UnimplementedAccessServer
+	m *Manager
+}
+
+// AdminCert signs a certificate with the default name and all rights. Below state.AccessLevel, it gets no record.
+func (s *caServer) AdminCert(ctx context.Context, req *pb.RenewRequest) (*pb.Certificate, error) {
+	if err := s.m.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	c := swarmnet.AdminCert{Name: swarmnet.DefaultAdminName, Role: swarmnet.AdminFull}
+	if s.m.View().Level() >= state.AccessLevel {
+		c.ID = swarmnet.NewID()
+	}
+	return accessServer{m: s.m}.issue(ctx, req.GetCsr(), c, swarmnet.DefaultAdminCertExpiry)
+}
+
+func (s accessServer) IssueAdminCert(ctx context.Context, req *pb.IssueAdminCertRequest) (*pb.Certificate, error) {
+	role, err := wire.AdminRoleFromProto(req.GetRole())
+	if err != nil || req.GetRole() == pb.AdminRole_ADMIN_ROLE_UNSPECIFIED {
+		return nil, status.Error(codes.InvalidArgument, "a certificate needs a role: read-only, operator or admin")
+	}
+	if err := swarmnet.ValidateAdminName(req.GetName()); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	expiry := swarmnet.DefaultAdminCertExpiry
+	if req.GetExpiry() != nil {
+		expiry = req.GetExpiry().AsDuration()
+	}
+	if expiry < time.Second || expiry > maxAdminCertExpiry {
+		return nil, status.Errorf(codes.InvalidArgument,
+			"a certificate cannot be valid for %v: 1 second to 10 years are possible", expiry)
+	}
+	if err := s.m.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	return s.issue(ctx, req.GetCsr(), swarmnet.AdminCert{ID: swarmnet.NewID(), Name: req.GetName(), Role: role}, expiry)
+}
+
+// issue signs a certificate, and records it if it has an id.
+func (s accessServer) issue(ctx context.Context, csr []byte, c swarmnet.AdminCert, expiry time.Duration,
+) (*pb.Certificate, error) {
+	cluster, ok := s.m.View().Cluster()
+	if !ok {
+		return nil, errStarting
+	}
+	subject := ca.Subject{Cluster: cluster.ID, Node: swarmnet.NodeID(c.Name), Kind: ca.KindAdmin, Record: c.ID}
+	cert, _, err := s.m.ca.sign(cluster, csr, subject, expiry, time.Time{})
+	if err != nil {
+		return nil, err
+	}
+	if c.ID != "" {
+		c.Root = cluster.CA.Digest
+		if c.Expires, err = ca.ExpiryOf(cert); err != nil {
+			return nil, status.Error(codes.Internal, err.Error())
+		}
+		if err := s.write(ctx, state.CreateAdminCert{Cert: c}); err != nil {
+			return nil, err
+		}
+	}
+	return s.m.ca.answer(cluster, cert, "", swarmnet.RoleWorker), nil
+}
+
+func (s accessServer) ListAdminCerts(ctx context.Context, _ *pb.ListAdminCertsRequest,
+) (*pb.ListAdminCertsResponse, error) {
+	if err := s.m.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	out := &pb.ListAdminCertsResponse{}
+	for c := range s.m.View().AdminCerts() {
+		out.Certs = append(out.Certs, wire.AdminCertToProto(c))
+	}
+	return out, nil
+}
+
+func (s accessServer) RevokeAdminCerts(ctx context.Context, req *pb.RevokeAdminCertsRequest,
+) (*pb.RevokeAdminCertsResponse, error) {
+	if req.GetUnlisted() == (req.GetRef() != "") {
+		return nil, status.Error(codes.InvalidArgument, "which certificates? give a name or an id, or else the unlisted ones")
+	}
+	var cmd state.Command = state.RevokeAdminCerts{Ref: req.GetRef()}
+	if req.GetUnlisted() {
+		cmd = state.RevokeUnlistedCerts{}
+	}
+	return &pb.RevokeAdminCertsResponse{}, s.write(ctx, cmd)
+}
+
+func (s accessServer) write(ctx context.Context, cmd state.Command) error {
+	results, err := s.m.Propose(ctx, rpcauth.Peer(ctx).Actor(), cmd)
+	if err != nil {
+		return err
+	}
+	return controlapi.Rejection(results[0])
+}
+
+// RoleOf implements rpcauth.Admins.
+func (m *Manager) RoleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error) {
+	c, ok := m.View().AdminCert(p.AdminCert())
+	if !ok { // another manager may have issued it just now
+		if err := m.Linearize(ctx); err != nil {
+			return 0, err
+		}
+		c, ok = m.View().AdminCert(p.AdminCert())
+	}
+	var why string
+	switch {
+	case !ok:
+		why = "is not known to the cluster, which may have been restored from an older backup"
+	case c.Revoked:
+		why = "was revoked"
+	default:
+		return c.Role, nil
+	}
+	return 0, status.Errorf(codes.Unauthenticated,
+		"the certificate of %s %s: an admin can make a new one with `swarmnet cluster admin-cert`", p.Node, why)
+}

@@ -1,0 +1,213 @@
+package state
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// FieldChange is a setting with its values before and after a change. An absent value is empty.
+type FieldChange struct{ Field, Old, New string }
+
+// These constants limit the size of an event, because thousands are retained.
+const (
+	maxFields    = 64
+	maxFieldText = 512 // bytes
+)
+
+// fields returns the settings that a change has set. It uses reflection, so that new fields of specs need no code here.
+func (c Change) fields() []FieldChange {
+	d := fieldDiff{created: c.Before == nil}
+	switch after := c.After.(type) {
+	case swarmnet.Cluster:
+		if !d.created {
+			d.cluster(reflect.ValueOf(c.Before), reflect.ValueOf(c.After))
+		}
+	case swarmnet.Node:
+		before, _ := c.Before.(swarmnet.Node)
+		d.values("", before.Spec, after.Spec)
+	case swarmnet.Network:
+		before, _ := c.Before.(swarmnet.Network)
+		d.values("", before.Spec, after.Spec)
+	case swarmnet.Service:
+		before, _ := c.Before.(swarmnet.Service)
+		d.values("", before.Spec, after.Spec)
+		d.values("Removing", before.Removing, after.Removing)
+	case swarmnet.AdminCert:
+		before, _ := c.Before.(swarmnet.AdminCert)
+		d.values("Revoked", before.Revoked, after.Revoked)
+	}
+	return d.limited()
+}
+
+// fieldDiff collects the differences between two values of a type.
+type fieldDiff struct {
+	created bool // there are no old values
+	out     []FieldChange
+}
+
+func (d *fieldDiff) add(field, before, after string) {
+	if d.created {
+		before = ""
+	}
+	d.out = append(d.out, FieldChange{shorten(field), shorten(before), shorten(after)})
+}
+
+func shorten(s string) string {
+	if len(s) <= maxFieldText {
+		return s
+	}
+	return strings.ToValidUTF8(s[:maxFieldText], "") + "…"
+}
+
+// limited returns the differences. If there are too many, it leaves out labels and variables, so that a large number of
+// these cannot conceal another change.
+func (d *fieldDiff) limited() []FieldChange {
+	if len(d.out) <= maxFields {
+		return d.out
+	}
+	var kept []FieldChange
+	keys := 0
+	for _, f := range d.out {
+		if strings.Contains(f.Field, "[") {
+			if keys++; keys > maxFields {
+				continue
+			}
+		}
+		kept = append(kept, f)
+	}
+	if keys > maxFields {
+		kept = append(kept, FieldChange{Field: "…", New: fmt.Sprintf("%d more", keys-maxFields)})
+	}
+	return kept
+}
+
+// cluster compares two clusters. Outside the spec, only numbers and switches are shown, because the rest has the keys.
+func (d *fieldDiff) cluster(a, b reflect.Value) {
+	for i := range a.NumField() {
+		name, x, y := a.Type().Field(i).Name, a.Field(i), b.Field(i)
+		switch {
+		case name == "Meta" || name == "SpecUpdated":
+		case name == "Spec":
+			d.compare("", x, y)
+		case x.CanUint() || x.Kind() == reflect.Bool:
+			d.compare(name, x, y)
+		case !reflect.DeepEqual(x.Interface(), y.Interface()):
+			d.add(name, swarmnet.Hidden, swarmnet.Hidden)
+		}
+	}
+}
+
+func (d *fieldDiff) values(path string, a, b any) {
+	d.compare(path, reflect.ValueOf(a), reflect.ValueOf(b))
+}
+
+func (d *fieldDiff) compare(path string, a, b reflect.Value) {
+	switch t := a.Type(); {
+	case path == "Task.Env":
+		d.keys(path, variables(a), variables(b), func(string) string { return swarmnet.Hidden })
+	case t == reflect.TypeFor[map[string]string]():
+		d.keys(path, a.Interface().(map[string]string), b.Interface().(map[string]string), quoteEmpty)
+	case t.Kind() == reflect.Pointer && hasSettings(t.Elem()):
+		d.compare(path, elemOrZero(a), elemOrZero(b))
+	case hasSettings(t):
+		if path != "" {
+			path += "."
+		}
+		for i := range t.NumField() {
+			if x, y := a.Field(i), b.Field(i); !plainlyEqual(x, y) {
+				d.compare(path+t.Field(i).Name, x, y)
+			}
+		}
+	case !reflect.DeepEqual(a.Interface(), b.Interface()):
+		if x, y := fieldText(a), fieldText(b); x != y {
+			d.add(path, x, y)
+		}
+	}
+}
+
+// plainlyEqual is a quick test that spares most fields the comparison. It may return false for equal values.
+func plainlyEqual(a, b reflect.Value) bool {
+	if a.CanInt() || a.CanUint() || a.Kind() == reflect.String {
+		return a.Equal(b)
+	}
+	return a.IsZero() && b.IsZero()
+}
+
+// hasSettings reports whether t is a struct of the vocabulary, and not a single value such as an address or a time.
+func hasSettings(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && t.PkgPath() == reflect.TypeFor[swarmnet.Meta]().PkgPath()
+}
+
+func elemOrZero(pointer reflect.Value) reflect.Value {
+	if pointer.IsNil() {
+		return reflect.Zero(pointer.Type().Elem())
+	}
+	return pointer.Elem()
+}
+
+func variables(env reflect.Value) map[string]string {
+	out := make(map[string]string, env.Len())
+	for i := range env.Len() {
+		name, value, _ := strings.Cut(env.Index(i).String(), "=")
+		out[name] = value
+	}
+	return out
+}
+
+func quoteEmpty(s string) string {
+	if s == "" {
+		return `""`
+	}
+	return s
+}
+
+// keys compares two maps. show returns the text for a value.
+func (d *fieldDiff) keys(path string, a, b map[string]string, show func(string) string) {
+	first := len(d.out)
+	for k, before := range a {
+		if after, ok := b[k]; !ok {
+			d.add(path+"["+k+"]", show(before), "")
+		} else if before != after {
+			d.add(path+"["+k+"]", show(before), show(after))
+		}
+	}
+	for k, after := range b {
+		if _, ok := a[k]; !ok {
+			d.add(path+"["+k+"]", "", show(after))
+		}
+	}
+	slices.SortFunc(d.out[first:], func(x, y FieldChange) int { return strings.Compare(x.Field, y.Field) })
+}
+
+// fieldText returns a value for users. Of a struct it shows the fields that are set.
+func fieldText(v reflect.Value) string {
+	var parts []string
+	switch kind := v.Kind(); {
+	case kind == reflect.Pointer && v.IsNil(), (kind == reflect.Slice || kind == reflect.Map) && v.Len() == 0:
+		return ""
+	case kind == reflect.Pointer:
+		return fieldText(v.Elem())
+	case kind == reflect.Slice:
+		for _, e := range v.Seq2() {
+			s := fieldText(e)
+			if e.Kind() == reflect.String && (s == "" || strings.ContainsAny(s, ` "`)) {
+				s = strconv.Quote(s)
+			}
+			parts = append(parts, s)
+		}
+		return "[" + strings.Join(parts, " ") + "]"
+	case hasSettings(v.Type()):
+		for f, e := range v.Fields() {
+			if !e.IsZero() {
+				parts = append(parts, f.Name+"="+fieldText(e))
+			}
+		}
+		return "{" + strings.Join(parts, " ") + "}"
+	}
+	return fmt.Sprint(v)
+}

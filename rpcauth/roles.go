@@ -1,0 +1,110 @@
+package rpcauth
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// Admins checks admin certificates against the managers' records.
+type Admins interface {
+	// RoleOf returns the role of a certificate, or an error for the caller if it is no longer valid.
+	RoleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error)
+	// Changed returns a channel that is closed when RoleOf may have another result.
+	Changed() <-chan struct{}
+}
+
+// remoteAdmin reports whether the caller uses an admin certificate.
+func remoteAdmin(p ca.Peer) bool { return p.Kind == ca.KindAdmin && !p.Local }
+
+// roleOf returns the role that an admin has now. The connection may be older than the end of its certificate.
+func (g Guard) roleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error) {
+	switch {
+	case p.Local || g.Admins == nil:
+		return swarmnet.AdminFull, nil
+	case !time.Now().Before(p.Until):
+		p.Expired = p.Until
+		return 0, expiredError(p)
+	}
+	return g.Admins.RoleOf(ctx, p)
+}
+
+// checkRole returns an error if the role of an admin does not suffice for a method.
+func (g Guard) checkRole(ctx context.Context, p ca.Peer, method string) error {
+	role, err := g.roleOf(ctx, p)
+	if least := g.Rules[method].Role; err == nil && role < least {
+		err = status.Errorf(codes.PermissionDenied, "%s has the role %s, and %s needs the role %s: "+
+			"ask an admin for such a certificate", p.Node, role, shortName(method), least)
+	}
+	return err
+}
+
+// whileValid returns a context that ends when an admin's certificate expires or is revoked. Its cause is then the error
+// for the caller.
+func (g Guard) whileValid(ctx context.Context, p ca.Peer) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		expiry := time.NewTimer(time.Until(p.Until))
+		defer expiry.Stop()
+		for ctx.Err() == nil {
+			changed := g.Admins.Changed()
+			if _, err := g.roleOf(ctx, p); err != nil {
+				cancel(err)
+			}
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			case <-expiry.C:
+				expiry.Reset(time.Until(p.Until)) // the clock may have been set back
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// release prepares an answer for the holder of an admin certificate. It checks the certificate again, because the
+// manager's state may have been outdated when the call began.
+func (g Guard) release(ctx context.Context, p ca.Peer, answer any) error {
+	role, err := g.roleOf(ctx, p)
+	if m, ok := answer.(proto.Message); ok && err == nil && role == swarmnet.AdminReadOnly {
+		hideVariables(m.ProtoReflect())
+	}
+	return err
+}
+
+// hideVariables replaces the values of environment variables in all task specs of a message. They often are passwords.
+func hideVariables(m protoreflect.Message) {
+	if spec, ok := m.Interface().(*pb.TaskSpec); ok {
+		env := make([]string, len(spec.GetEnv())) // the old slice may be the state's
+		for i, v := range spec.GetEnv() {
+			name, _, _ := strings.Cut(v, "=")
+			env[i] = name + "=" + swarmnet.Hidden
+		}
+		spec.Env = env
+		return
+	}
+	for f, v := range m.Range {
+		switch {
+		case f.Message() == nil, f.IsMap() && f.MapValue().Message() == nil:
+		case f.IsMap():
+			for _, e := range v.Map().Range {
+				hideVariables(e.Message())
+			}
+		case f.IsList():
+			for i := range v.List().Len() {
+				hideVariables(v.List().Get(i).Message())
+			}
+		default:
+			hideVariables(v.Message())
+		}
+	}
+}
