@@ -14,18 +14,19 @@ import (
 
 const containerRuns = 3
 
-// Both sides start eight containers at a time, with a seccomp filter. Only swarmnet's get a network and a log.
+// Both sides start eight containers at a time, with a seccomp filter. Only swarmnet's get a log.
 const (
-	startByCtr = "seq 100 | xargs -P 8 -I N ctr -n swarmnet run -d --null-io --seccomp --cgroup /bench-$$-N " +
+	startByCtr = "seq 100 | xargs -P 8 -I N ctr -n swarmnet run -d --null-io --net-host --seccomp --cgroup /bench-$$-N " +
 		"localhost/sleep:1 cN"
 	removeByCtr = "seq 100 | xargs -P 8 -I N sh -c 'ctr -n swarmnet t rm -f cN; ctr -n swarmnet c rm cN'"
-	startOurs   = "swarmnet service create --name many --replicas 100 --network app --image localhost/sleep:1"
+	startOurs   = "swarmnet service create --name many --replicas 100 --image localhost/sleep:1 --network "
 	removeOurs  = "swarmnet service rm many"
 	allStarted  = "test $(ctr -n swarmnet t ls | grep -c RUNNING) = 100"
 	allRemoved  = `while [ "$(ctr -n swarmnet c ls -q; swarmnet ps -aq; swarmnet service ls -q)" ]; do sleep 1; done`
 )
 
-// manyContainers starts 100 containers on one node, in turns by ctr and as a service.
+// manyContainers starts 100 containers on one node, in turns: by ctr and as a service, on the host's network, and as
+// a service on an overlay.
 func manyContainers(ctx context.Context, _ *lab, out io.Writer) error {
 	busybox, err := labimage.Busybox()
 	if err == nil {
@@ -60,15 +61,20 @@ func manyContainers(ctx context.Context, _ *lab, out io.Writer) error {
 		err = l.WaitContainerd(ctx, "n1")
 	}
 	timed("swarmnet network create -d overlay app; swarmnet image load -i " + archive)
-	var ctr, ours sample
+	round := func(start, remove string) float64 {
+		defer timed(allStarted + "\n" + remove + "\n" + allRemoved)
+		return timed(start)
+	}
+	var ctr, bare, connected sample
 	for range containerRuns {
-		ctr = append(ctr, timed(startByCtr))
-		timed(allStarted + "\n" + removeByCtr + "\n" + allRemoved)
-		ours = append(ours, timed(startOurs))
-		timed(allStarted + "\n" + removeOurs + "\n" + allRemoved)
+		bare = append(bare, round(startOurs+"host", removeOurs))
+		ctr = append(ctr, round(startByCtr, removeByCtr))
+		connected = append(connected, round(startOurs+"app", removeOurs))
 	}
 	if err == nil {
-		table(out, row{"ctr run", "s", ctr}, row{"service create", "s", ours}, row{"ratio", "×", ratios(ours, ctr)})
+		table(out, row{"ctr run, host's network", "s", ctr},
+			row{"service create, host's network", "s", bare}, row{"  against ctr", "×", ratios(bare, ctr)},
+			row{"service create, on an overlay", "s", connected}, row{"  against ctr", "×", ratios(connected, ctr)})
 	}
 	return err
 }
