@@ -24,7 +24,7 @@ HISTORY   := $(shell git cat-file -e '$(FIRST)^{commit}' 2>/dev/null && echo yes
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
-.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules captures bench verify proto fmt clean
+.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-nerdctl e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules captures bench verify proto fmt clean
 all: build
 
 build:
@@ -71,9 +71,15 @@ e2e-long: build $(CNI)/stamp $(if $(HISTORY),$(OLD)) $(if $(shell command -v npm
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
-e2e-containers: build
+e2e-containers: build $(CNI)/stamp
 	.ci/install $(ENGINES)
 	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' ./e2e
+
+# Debian 12 has no nerdctl, and its build takes minutes. So its test is not part of test-long.
+e2e-nerdctl: build
+	.ci/install $(ENGINES)
+	cd tools/nerdctl && $(GO) build -ldflags '-s -w' -o $(CURDIR)/.cache/nerdctl/ tool
+	SWARMNET_NERDCTL=$(CURDIR)/.cache/nerdctl/nerdctl $(E2E) -v -run Nerdctl ./e2e
 
 # Upgrades from the first version whose stored forms are kept, and back: see e2e/upgrade_test.go.
 $(OLD):
