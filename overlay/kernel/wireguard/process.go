@@ -151,3 +151,18 @@ func serve(args []string, stderr io.Writer) error {
 type foreignTUN struct{ tun.Device }
 
 func (foreignTUN) MTU() (int, error) { return device.MaxContentSize, nil }
+
+// Read also returns the further packets that are waiting. The kernel delivers VXLAN packets one by one, and wireguard-go
+// encrypts and sends those of one Read together. Half of the buffers stay free for a packet that needs segmenting.
+func (t foreignTUN) Read(bufs [][]byte, sizes []int, offset int) (n int, err error) {
+	for {
+		more, err := t.Device.Read(bufs[n:], sizes[n:], offset)
+		n += more
+		if err != nil || more != 1 || n >= len(bufs)/2 {
+			return n, err
+		}
+		if waiting, _ := unix.Poll([]unix.PollFd{{Fd: tunFD, Events: unix.POLLIN}}, 0); waiting < 1 {
+			return n, nil
+		}
+	}
+}
