@@ -32,6 +32,7 @@ type ClusterView struct {
 	DataPathPort uint16
 	GossipKeys   []GossipKey
 	RootCert     []byte // PEM
+	RootStage    uint32 // CA.Stage
 	// Managers are the API addresses (HOST:PORT) of the current managers.
 	Managers []string
 	// FeatureLevel is the cluster's feature level. See Cluster.

@@ -56,9 +56,34 @@ type GossipKey struct {
 
 // CA is the certificate authority of a cluster.
 type CA struct {
-	RootCert []byte // PEM
+	RootCert []byte // PEM; the issuers of an external intermediate may follow
 	RootKey  []byte // PEM; only managers have it
 	Digest   string // digest of RootCert, as in join tokens
+	// Stage increases at the beginning and at the end of each rotation.
+	Stage uint32
+	// Former are the roots that were replaced, oldest first.
+	Former []FormerRoot
+}
+
+// Rotating reports whether a rotation is under way. The last of the former roots is valid until it ends.
+func (c CA) Rotating() bool { return c.Stage%2 == 1 }
+
+// RootRotationLevel is the feature level from which nodes can change their root.
+const RootRotationLevel = 3
+
+// Awaits reports whether a node is up and has yet to store the current stage. Other nodes catch up when they return.
+func (c CA) Awaits(n Node) bool {
+	return n.RootStage < c.Stage && n.Description.FeatureLevel >= RootRotationLevel &&
+		(n.Status.State == NodeReady || n.Status.State == NodeDisconnected)
+}
+
+// Missed returns the number of roots that are newer than that of a node.
+func (c CA) Missed(n Node) int { return max(0, int(c.Stage+1)/2-int(n.RootStage+1)/2) }
+
+// FormerRoot is a root certificate that a rotation has replaced.
+type FormerRoot struct {
+	Cert  []byte // DER
+	Cross []byte // DER; certificate for the key of the next root, signed by this one
 }
 
 // Cluster describes the cluster itself. There is one such object.

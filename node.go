@@ -121,6 +121,8 @@ type Node struct {
 	Ingress []netip.Prefix
 	// CertSerial is the serial number of the valid certificate, in hex.
 	CertSerial string
+	// RootStage is the CA.Stage that the node has stored.
+	RootStage uint32
 	// Applied is the last revision that the node has fully applied: names, virtual addresses and published ports. It is
 	// only updated while something waits for it, and starts at 0 in each Epoch.
 	Applied uint64

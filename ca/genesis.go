@@ -55,6 +55,6 @@ func FirstManager(c swarmnet.Cluster, hostname string, a swarmnet.Availability, 
 		ID: node, Meta: swarmnet.Meta{CreatedAt: now, UpdatedAt: now},
 		Spec:        swarmnet.NodeSpec{Role: swarmnet.RoleManager, Availability: a},
 		Description: swarmnet.NodeDescription{Hostname: hostname},
-		Role:        swarmnet.RoleManager, CertSerial: serial,
+		Role:        swarmnet.RoleManager, CertSerial: serial, RootStage: c.CA.Stage,
 	}, nil
 }

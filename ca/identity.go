@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/rand"
 	"crypto/tls"
@@ -29,20 +30,25 @@ var ErrNoIdentity = errors.New("the node has no identity: it is in no cluster")
 // Identity has a node's key, its certificate and the root certificate that it trusts. It is safe for concurrent use.
 // After a renewal, every TLS configuration from this identity uses the new certificate from the next handshake on.
 type Identity struct {
-	mu      sync.Mutex // held during renewals
-	dir     string     // directory of the files; empty: not saved
-	now     atomic.Pointer[material]
-	changed chan struct{} // receives after a renewal
+	mu       sync.Mutex // held during renewals
+	dir      string     // directory of the files; empty: not saved
+	now      atomic.Pointer[material]
+	changed  chan struct{} // receives after a renewal
+	accepted sync.Map      // the keys are of type *accepted
 }
 
-// material is an immutable version of an identity. A renewal replaces it.
+// material is one version of an identity. A renewal replaces it.
 type material struct {
+	trust
 	key     *ecdsa.PrivateKey
 	leaf    *x509.Certificate
-	root    *x509.Certificate
+	certPEM []byte // as the manager has sent it
 	subject Subject
 	pool    *x509.CertPool
 	tls     tls.Certificate
+
+	outdated  atomic.Bool   // see Identity.Outdated
+	newerRoot chan struct{} // shared by all versions
 }
 
 func newMaterial(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*material, error) {
@@ -50,11 +56,11 @@ func newMaterial(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*material, err
 	if err != nil {
 		return nil, fmt.Errorf("the node's certificate cannot be read: %w", err)
 	}
-	root, err := parseCert(rootPEM)
+	t, err := parseTrust(certPEM, rootPEM)
 	if err != nil {
 		return nil, fmt.Errorf("the root certificate cannot be read: %w", err)
 	}
-	if err := leaf.CheckSignatureFrom(root); err != nil {
+	if err := leaf.CheckSignatureFrom(t.root); err != nil {
 		return nil, fmt.Errorf("the node's certificate is not signed by the cluster's root: %w", err)
 	}
 	if !key.PublicKey.Equal(leaf.PublicKey) {
@@ -65,11 +71,14 @@ func newMaterial(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*material, err
 		return nil, err
 	}
 	pool := x509.NewCertPool()
-	pool.AddCert(root)
+	for _, root := range t.valid() {
+		pool.AddCert(root)
+	}
+	// The chain includes the root, because joining nodes only know its digest.
+	chain := append([][]byte{leaf.Raw, t.root.Raw}, CrossCerts(t.authority)...)
 	return &material{
-		key: key, leaf: leaf, root: root, subject: subject, pool: pool,
-		// The chain includes the root, because joining nodes only know its digest.
-		tls: tls.Certificate{Certificate: [][]byte{leaf.Raw, root.Raw}, PrivateKey: key, Leaf: leaf},
+		trust: t, key: key, leaf: leaf, certPEM: certPEM, subject: subject, pool: pool,
+		tls: tls.Certificate{Certificate: chain, PrivateKey: key, Leaf: leaf},
 	}, nil
 }
 
@@ -93,6 +102,7 @@ func newIdentity(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*Identity, err
 	if err != nil {
 		return nil, err
 	}
+	m.newerRoot = make(chan struct{}, 1)
 	id := &Identity{changed: make(chan struct{}, 1)}
 	id.now.Store(m)
 	return id, nil
@@ -144,7 +154,7 @@ func (id *Identity) Save(dir string) error {
 		name string
 		data []byte
 		mode fs.FileMode
-	}{{keyFile, keyPEM, 0o600}, {rootFile, encodeCert(m.root.Raw), 0o644}, {certFile, encodeCert(m.leaf.Raw), 0o644}} {
+	}{{keyFile, keyPEM, 0o600}, {rootFile, m.authority.RootCert, 0o644}, {certFile, m.certPEM, 0o644}} {
 		if err := replaceFile(filepath.Join(dir, f.name), f.data, f.mode); err != nil {
 			return fmt.Errorf("cannot keep the identity: %w", err)
 		}
@@ -214,12 +224,12 @@ func (id *Identity) RenewIn(now time.Time, since time.Duration) time.Duration {
 
 // RootValidity returns the times at which the root certificate becomes valid and expires.
 func (id *Identity) RootValidity() (start, expiry time.Time) {
-	root := id.now.Load().root
-	return root.NotBefore, root.NotAfter
+	info, _ := Describe(id.RootCert()) // it was parsed before
+	return info.NotBefore, info.NotAfter
 }
 
 // RootCert returns the trusted root certificate, PEM.
-func (id *Identity) RootCert() []byte { return encodeCert(id.now.Load().root.Raw) }
+func (id *Identity) RootCert() []byte { return id.now.Load().authority.RootCert }
 
 // RootDigest returns the digest of the trusted root certificate, as in join tokens.
 func (id *Identity) RootDigest() string { return Digest(id.now.Load().root.Raw) }
@@ -228,11 +238,12 @@ func (id *Identity) RootDigest() string { return Digest(id.now.Load().root.Raw) 
 func (id *Identity) Changed() <-chan struct{} { return id.changed }
 
 // Install replaces the certificate (PEM) and saves the new one. That must have the same key, node and cluster.
+// It also replaces the roots, so the certificate must come from an authenticated manager.
 func (id *Identity) Install(certPEM []byte) error {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	old := id.now.Load()
-	m, err := newMaterial(old.key, certPEM, encodeCert(old.root.Raw))
+	m, err := newMaterial(old.key, certPEM, old.authority.RootCert)
 	if err != nil {
 		return err
 	}
@@ -240,16 +251,26 @@ func (id *Identity) Install(certPEM []byte) error {
 		return fmt.Errorf("the new certificate is for node %s of cluster %s, not for this one", m.subject.Node, m.subject.Cluster)
 	}
 	if id.dir != "" {
-		if err := replaceFile(filepath.Join(id.dir, certFile), encodeCert(m.leaf.Raw), 0o644); err != nil {
+		if err := m.saveRenewed(id.dir); err != nil {
 			return fmt.Errorf("cannot keep the new certificate: %w", err)
 		}
 	}
+	m.newerRoot = old.newerRoot
 	id.now.Store(m)
-	select {
-	case id.changed <- struct{}{}:
-	default:
-	}
+	poke(id.changed)
 	return nil
+}
+
+// saveRenewed writes the certificate with its roots. rootFile then only serves older versions and other programs.
+func (m *material) saveRenewed(dir string) error {
+	if err := replaceFile(filepath.Join(dir, certFile), m.certPEM, 0o644); err != nil {
+		return err
+	}
+	path := filepath.Join(dir, rootFile)
+	if b, err := os.ReadFile(path); err == nil && bytes.Equal(b, m.authority.RootCert) {
+		return nil
+	}
+	return replaceFile(path, m.authority.RootCert, 0o644)
 }
 
 // Request returns a request for a new certificate. The answer is for Install.

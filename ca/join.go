@@ -119,7 +119,7 @@ func Renew(ctx context.Context, conn grpc.ClientConnInterface, id *Identity) err
 	if err != nil {
 		return err
 	}
-	c, err := pb.NewCAClient(conn).Renew(ctx, &pb.RenewRequest{Csr: csr})
+	c, err := pb.NewCAClient(conn).Renew(ctx, &pb.RenewRequest{Csr: csr, RootStage: id.RootStage()})
 	if err != nil {
 		return fmt.Errorf("cannot renew the node's certificate: %w", plain(err))
 	}

@@ -20,6 +20,8 @@ type Peer struct {
 	Serial  string    // serial number of its certificate, in hex
 	Issued  time.Time // time when its certificate was signed
 	Expired time.Time // expiry of its certificate if that was over when the connection began; else zero
+	Root    string    // digest of the root that has signed its certificate
+	Retired bool      // its certificate is from a root that was replaced; Expired is then set, too
 	Local   bool      // over the local socket
 	Until   time.Time // expiry of its certificate
 	From    string    // its IP address, or its user on the local socket
@@ -48,13 +50,14 @@ func (c serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		conn.Close()
 		return nil, nil, fmt.Errorf("the connection has %T instead of TLS", info)
 	}
-	p, err := c.id.now.Load().client(t.State)
+	a, err := c.id.accept(conn, t.State)
 	if err != nil {
 		conn.Close()
 		return nil, nil, err
 	}
+	p := a.peer
 	p.From, _, _ = net.SplitHostPort(raw.RemoteAddr().String())
-	return conn, AuthInfo{t, p}, nil
+	return a, AuthInfo{t, p}, nil
 }
 
 func (c serverCreds) Clone() credentials.TransportCredentials {

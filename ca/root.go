@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	rootName     = "swarmnet-ca"
 	rootLifetime = 20 * 365 * 24 * time.Hour
 	// clockSkew is the time by which a node's clock may be behind the signer's.
 	clockSkew = 10 * time.Minute
@@ -27,8 +28,9 @@ const (
 
 // Root signs the certificates of one cluster.
 type Root struct {
-	cert *x509.Certificate
-	key  crypto.Signer
+	cert      *x509.Certificate
+	key       crypto.Signer
+	authority []byte // see pemAuthority
 }
 
 // NewRoot creates the authority of a new cluster.
@@ -41,9 +43,11 @@ func NewRoot(cluster swarmnet.ClusterID, now time.Time) (swarmnet.CA, error) {
 	if err != nil {
 		return swarmnet.CA{}, err
 	}
+	// TLS programs look up issuers by name, so each root of a cluster has its own.
+	name := pkix.Name{CommonName: rootName, Organization: []string{string(cluster)}, SerialNumber: serial.Text(16)}
 	template := &x509.Certificate{
 		SerialNumber:          serial,
-		Subject:               pkix.Name{CommonName: "swarmnet-ca", Organization: []string{string(cluster)}},
+		Subject:               name,
 		NotBefore:             now.Add(-clockSkew),
 		NotAfter:              now.Add(rootLifetime),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
@@ -68,11 +72,25 @@ func OpenRoot(c swarmnet.CA) (*Root, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the root certificate cannot be read: %w", err)
 	}
-	key, err := parseKey(c.RootKey)
+	key, err := parseSigner(c.RootKey)
 	if err != nil {
 		return nil, fmt.Errorf("the root key cannot be read: %w", err)
 	}
-	return &Root{cert: cert, key: key}, nil
+	authority, err := encodeAuthority(c)
+	return &Root{cert: cert, key: key, authority: authority}, err
+}
+
+// ownRoot reports whether NewRoot has made a certificate.
+func ownRoot(c *x509.Certificate) bool {
+	return c.Subject.CommonName == rootName && c.NotAfter.Sub(c.NotBefore) == rootLifetime+clockSkew
+}
+
+// earliest returns the time at which a root was made.
+func earliest(root *x509.Certificate) time.Time {
+	if ownRoot(root) {
+		return root.NotBefore.Add(clockSkew)
+	}
+	return root.NotBefore
 }
 
 // Subject identifies the holder of a certificate.
@@ -87,7 +105,7 @@ type Subject struct {
 // uses the key of the request: the signer decides on all names. hosts are the IP addresses and host names of a manager.
 // The certificate is never older than the root, because the clock of a host that has just started may show 1970.
 func (r *Root) Sign(csr []byte, s Subject, lifetime time.Duration, now time.Time, hosts ...string) (cert []byte, serial string, err error) {
-	now = latest(now, r.cert.NotBefore.Add(clockSkew))
+	now = latest(now, earliest(r.cert))
 	req, err := x509.ParseCertificateRequest(csr)
 	if err != nil {
 		return nil, "", fmt.Errorf("the certificate request cannot be read: %w", err)
@@ -122,7 +140,11 @@ func (r *Root) Sign(csr []byte, s Subject, lifetime time.Duration, now time.Time
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot sign the certificate: %w", err)
 	}
-	return encodeCert(der), n.Text(16), nil
+	cert = encodeCert(der)
+	if s.Kind == KindWorker || s.Kind == KindManager {
+		cert = append(cert, r.authority...)
+	}
+	return cert, n.Text(16), nil
 }
 
 // Lifetime returns the validity of a new node certificate.
@@ -171,7 +193,7 @@ func encodeCert(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: der})
 }
 
-func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
+func encodeKey(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("cannot encode a key: %w", err)

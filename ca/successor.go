@@ -1,10 +1,10 @@
 package ca
 
 import (
+	"bytes"
 	"crypto"
-	"crypto/ecdsa"
 	"crypto/rand"
-	"crypto/sha256"
+	"crypto/x509"
 	"errors"
 	"fmt"
 
@@ -17,21 +17,37 @@ func SignEpoch(c swarmnet.Cluster) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	sum := epochDigest(c.ID, c.Epoch)
-	return root.key.Sign(rand.Reader, sum[:], crypto.SHA256)
+	_, hash := epochAlgorithm(root.cert)
+	return crypto.SignMessage(root.key, rand.Reader, epochMessage(c.ID, c.Epoch), hash)
 }
 
-// VerifyEpoch checks that the root key of the node's cluster has signed an epoch.
-func (id *Identity) VerifyEpoch(epoch uint64, signature []byte) error {
+// VerifyEpoch checks that the root key of the node's cluster has signed an epoch. cross are the signer's CrossCerts,
+// because its root may be newer than the node's.
+func (id *Identity) VerifyEpoch(epoch uint64, signature []byte, cross ...[]byte) error {
 	m := id.now.Load()
-	key, ok := m.root.PublicKey.(*ecdsa.PublicKey)
-	sum := epochDigest(m.subject.Cluster, epoch)
-	if !ok || !ecdsa.VerifyASN1(key, sum[:], signature) {
-		return errors.New("the cluster's root key has not signed the epoch")
+	certs, err := x509.ParseCertificates(bytes.Join(cross, nil))
+	if err != nil {
+		return fmt.Errorf("the cross certificates cannot be read: %w", err)
 	}
-	return nil
+	for _, signer := range append(m.valid(), followCross(m.subject.Cluster, m.root, certs)) {
+		algorithm, _ := epochAlgorithm(signer)
+		if signer.CheckSignature(algorithm, epochMessage(m.subject.Cluster, epoch), signature) == nil {
+			return nil
+		}
+	}
+	return errors.New("the cluster's root key has not signed the epoch")
 }
 
-func epochDigest(cluster swarmnet.ClusterID, epoch uint64) [sha256.Size]byte {
-	return sha256.Sum256(fmt.Appendf(nil, "swarmnet epoch of cluster %s: %d", cluster, epoch))
+func epochAlgorithm(signer *x509.Certificate) (x509.SignatureAlgorithm, crypto.Hash) {
+	switch signer.PublicKeyAlgorithm {
+	case x509.RSA:
+		return x509.SHA256WithRSA, crypto.SHA256
+	case x509.Ed25519:
+		return x509.PureEd25519, 0
+	}
+	return x509.ECDSAWithSHA256, crypto.SHA256
+}
+
+func epochMessage(cluster swarmnet.ClusterID, epoch uint64) []byte {
+	return fmt.Appendf(nil, "swarmnet epoch of cluster %s: %d", cluster, epoch)
 }

@@ -130,7 +130,8 @@ func pinnedTLS(digest string, refused func(error)) *tls.Config {
 }
 
 // errWrongRoot means that a server is not in the token's cluster.
-var errWrongRoot = errors.New("its root certificate is not the one that the join token names: check the address, and take a token of that cluster")
+var errWrongRoot = errors.New("its root certificate is not the one that the join token names: " +
+	"check the address, and take a token of that cluster; a rotation of the root replaces the tokens")
 
 func verifyPinned(chain []*x509.Certificate, digest string) error {
 	if len(chain) == 0 {

@@ -12,7 +12,7 @@ import (
 
 // A certificate may expire while its node is switched off. So the signature and the expiry are checked separately. A
 // node with an expired certificate is still identified by its key. It may renew the certificate, and managers may
-// connect to each other.
+// connect to each other. A certificate from a root that was replaced counts as expired.
 //
 // The start of a certificate's validity is not checked. Only the cluster's managers sign certificates, and never for a
 // later start. If the start is in the future, one of the two clocks is wrong.
@@ -63,10 +63,7 @@ func (m *material) client(s tls.ConnectionState) (Peer, error) {
 	if len(s.PeerCertificates) == 0 {
 		return Peer{}, nil
 	}
-	if err := verify(s.PeerCertificates[0], m.root, x509.ExtKeyUsageClientAuth, ""); err != nil {
-		return Peer{}, err
-	}
-	return peerOf(s.PeerCertificates[0], m.clock())
+	return m.identify(s.PeerCertificates, x509.ExtKeyUsageClientAuth, "")
 }
 
 // server checks the server's certificate of a connection from this node. It accepts an expired certificate from the
@@ -75,15 +72,14 @@ func (m *material) server(s tls.ConnectionState, spare func(swarmnet.NodeID) boo
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("the manager shows no certificate")
 	}
-	leaf := s.PeerCertificates[0]
-	if err := verify(leaf, m.root, x509.ExtKeyUsageServerAuth, ServerName(m.subject.Cluster)); err != nil {
-		return err
-	}
-	p, err := peerOf(leaf, m.clock())
+	p, err := m.identify(s.PeerCertificates, x509.ExtKeyUsageServerAuth, ServerName(m.subject.Cluster))
 	if err != nil {
 		return err
 	}
 	if !p.Expired.IsZero() && (spare == nil || !spare(p.Node)) {
+		if p.Retired {
+			return errRetiredManager
+		}
 		return fmt.Errorf("the manager's certificate ran out at %s: the manager renews it by itself when the managers have a quorum", p.Expired.UTC().Format(time.RFC3339))
 	}
 	return nil

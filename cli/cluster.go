@@ -18,7 +18,7 @@ func (a *app) clusterCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "cluster", Aliases: []string{"swarm"},
 		Short: "Make, join and leave a cluster (docker swarm)"})
 	cmd.AddCommand(a.clusterInitCmd(), a.clusterJoinCmd(), a.clusterLeaveCmd(), a.clusterInfoCmd(), a.joinTokenCmd(), a.clusterUpdateCmd(), a.adminCertCmd(),
-		a.clusterBackupCmd(), a.clusterRestoreCmd())
+		a.clusterBackupCmd(), a.clusterRestoreCmd(), a.clusterCACmd())
 	return cmd
 }
 
@@ -116,6 +116,7 @@ func (a *app) clusterInitCmd() *cobra.Command {
 		f                                       clusterFlags
 		listen, advertise, availability, format string
 		force                                   bool
+		root                                    rootFlags
 	)
 	cmd := &cobra.Command{Use: "init", Short: "Make a cluster with this node as its first manager", Args: exactly(), RunE: func(cmd *cobra.Command, _ []string) error {
 		if err := checkJSONFlag(format); err != nil {
@@ -136,7 +137,11 @@ func (a *app) clusterInitCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		r, err := local.Init(cmd.Context(), &pb.InitRequest{Spec: wire.ClusterSpecToProto(spec), ListenAddr: listen, AdvertiseAddr: advertise, Availability: av})
+		if err := root.readForInit(cmd, local); err != nil {
+			return err
+		}
+		r, err := local.Init(cmd.Context(), &pb.InitRequest{CaCert: root.cert, CaKey: root.key,
+			Spec: wire.ClusterSpecToProto(spec), ListenAddr: listen, AdvertiseAddr: advertise, Availability: av})
 		if err != nil {
 			return err
 		}
@@ -148,6 +153,7 @@ func (a *app) clusterInitCmd() *cobra.Command {
 		return nil
 	}}
 	f.add(cmd)
+	root.add(cmd)
 	addJSONFlag(cmd, &format)
 	cmd.Flags().Uint16Var(&f.dataPathPort, "data-path-port", swarmnet.DefaultDataPathPort, "UDP port for VXLAN traffic")
 	cmd.Flags().BoolVar(&force, "force-new-cluster", false, "recover a cluster that has lost its quorum for good: this node becomes its only manager")

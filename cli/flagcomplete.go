@@ -34,8 +34,9 @@ var flagValues = map[string][]string{
 
 // flagFiles are the flags that take a file, flagDirs those that take a directory. The shell completes both.
 var (
-	flagFiles = map[string]bool{"config": true, "env-file": true, "label-file": true, "cidfile": true, "socket": true, "passphrase-file": true}
-	flagDirs  = map[string]bool{"cert-path": true, "data-dir": true, "run-dir": true, "output": true, "workdir": true}
+	flagFiles = map[string]bool{"config": true, "env-file": true, "label-file": true, "cidfile": true, "socket": true, "passphrase-file": true,
+		"ca-cert": true, "ca-key": true}
+	flagDirs = map[string]bool{"cert-path": true, "data-dir": true, "run-dir": true, "output": true, "workdir": true}
 )
 
 // flagBegins lists the first part of values that continue with free text.

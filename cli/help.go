@@ -22,6 +22,16 @@ cluster.`},
 
 	"cluster": {long: `Create, join and leave a cluster of hosts, and change its settings. The commands are those of docker
 swarm.`},
+	"cluster ca": {
+		long: `Print the cluster's root certificate. With --rotate, replace it by a new one, or by your own root or
+intermediate. Tasks and their connections go on. Nodes that are off get the new root when they return.
+
+After a rotation, the old join tokens and admin certificates are invalid. Make a new backup, too.
+
+Like docker swarm ca. "cluster update" has --cert-expiry, and there is no --external-ca.`,
+		example: `  swarmnet cluster ca --pretty
+  swarmnet cluster ca --rotate`,
+	},
 	"cluster init": {
 		long: `Create a cluster with this node as its first manager. The node keeps its own sandboxes and networks.
 

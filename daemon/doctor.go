@@ -227,7 +227,9 @@ func certificate(dir string) *doctor.Cert {
 	}
 	end := id.Expiry()
 	// It is renewed after half its lifetime.
-	return &doctor.Cert{NotBefore: id.RenewAt().Add(-end.Sub(id.RenewAt())), NotAfter: end}
+	c := &doctor.Cert{NotBefore: id.RenewAt().Add(-end.Sub(id.RenewAt())), NotAfter: end}
+	c.RootNotBefore, c.RootNotAfter = id.RootValidity()
+	return c
 }
 
 // addClusterData copies the cluster's data from the last assignments to c.

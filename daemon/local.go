@@ -61,6 +61,9 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	if err != nil {
 		return nil, err
 	}
+	if err := d.useExternalRoot(&cluster, req, now); err != nil {
+		return nil, err
+	}
 	id, node, err := ca.FirstManager(cluster, d.cfg.Hostname, availability(req.GetAvailability()), now, addrs.advertisedHost().String())
 	if err != nil {
 		return nil, err
@@ -87,8 +90,10 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	d := s.d
 	d.commandLock.Lock()
 	defer d.commandLock.Unlock()
-	if m := d.current(); m != nil && m.lostManagers(req.GetToken()) {
-		return m.follow(ctx, req.GetRemotes())
+	if t, err := ca.ParseToken(req.GetToken()); err == nil {
+		if m := d.current(); m != nil && m.lostManagers() && m.id.OwnsToken(ctx, t, req.GetRemotes()) {
+			return m.follow(ctx, t, req.GetRemotes())
+		}
 	}
 	if err := d.refuseMember(ctx, "cluster join"); err != nil {
 		return nil, err

@@ -45,10 +45,11 @@ type member struct {
 	rec          record
 	managerErr   error // why a node with the manager role has no running manager
 	wantRole     swarmnet.Role
-	renewalsWake chan struct{} // wantRole has changed: wakes renewals
+	renewalsWake chan struct{} // wantRole or the root has changed: wakes renewals
 	managerWake  chan struct{} // wakes runManager
 	epoch        uint64        // of the cluster; assignments of an earlier epoch do not change this node's role
 	recoveries   chan *recovery
+	rootHandled  rootStages // as of the last renewal
 
 	set      swarmnet.AssignmentSet // the last one received
 	hasSet   bool
@@ -161,6 +162,9 @@ func (m *member) keep() error {
 func (m *member) observe(set swarmnet.AssignmentSet) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if rootStagesOf(set) != rootStagesOf(m.set) {
+		m.wakeRenewals()
+	}
 	m.set = set
 	m.d.noteAssigned()
 	if !m.hasSet {
@@ -182,11 +186,15 @@ func (m *member) observe(set swarmnet.AssignmentSet) {
 // wakeForRole wakes everything that depends on wantRole. If the certificate has that role already, nothing is renewed,
 // so the manager must be woken here.
 func (m *member) wakeForRole() {
+	m.wakeRenewals()
+	m.wakeManager()
+}
+
+func (m *member) wakeRenewals() {
 	select {
 	case m.renewalsWake <- struct{}{}:
 	default:
 	}
-	m.wakeManager()
 }
 
 func (m *member) wantedRole() swarmnet.Role {
@@ -199,8 +207,8 @@ func (m *member) wantedRole() swarmnet.Role {
 // show 1970.
 const clockCheckInterval = time.Minute
 
-// renewals renews the certificate after half its lifetime, and if the node has another role or address than the
-// certificate.
+// renewals renews the certificate after half its lifetime, and if the node has another role, address or root than
+// the certificate.
 func (m *member) renewals(ctx context.Context) error {
 	retry := time.Duration(0)
 	var renewed time.Time
@@ -210,7 +218,7 @@ func (m *member) renewals(ctx context.Context) error {
 			since = time.Since(renewed)
 		}
 		wait := m.id.RenewIn(time.Now(), since)
-		if m.wantedRole() != m.id.Role() || m.misnamed() && (since < 0 || since > clockCheckInterval) {
+		if m.wantedRole() != m.id.Role() || m.rootDue() || m.misnamed() && (since < 0 || since > clockCheckInterval) {
 			wait = 0
 		}
 		look := wait > clockCheckInterval
@@ -222,6 +230,9 @@ func (m *member) renewals(ctx context.Context) error {
 		case <-ctx.Done():
 			timer.Stop()
 			return nil
+		case <-m.id.NewerRoot():
+			timer.Stop()
+			continue
 		case <-m.renewalsWake:
 			timer.Stop()
 			if m.wantedRole() == m.id.Role() {
@@ -232,11 +243,11 @@ func (m *member) renewals(ctx context.Context) error {
 				continue
 			}
 		}
-		if err := m.renew(ctx); err != nil && ctx.Err() == nil {
+		if err := m.renewWithRoots(ctx); err != nil && ctx.Err() == nil {
 			m.log.Warn("cannot renew the certificate, trying again", "err", err)
 			most := 30 * time.Second
-			if m.id.Expired() {
-				most = 2 * time.Second // the node cannot do anything else until then
+			if m.id.Expired() || m.rootDue() {
+				most = 2 * time.Second // the node or a rotation waits for it
 			}
 			retry = min(max(2*retry, 250*time.Millisecond), most)
 			continue
@@ -275,7 +286,7 @@ func (m *member) renew(ctx context.Context) error {
 		}
 		errs = append(errs, fmt.Errorf("this node's manager: %w", err))
 	}
-	for _, addr := range m.managers() {
+	for _, addr := range m.connectedFirst(m.managers()) {
 		conn, err := m.dial(ctx, addr)
 		if err != nil {
 			errs = append(errs, err)
@@ -297,6 +308,17 @@ func (m *member) renew(ctx context.Context) error {
 		return errors.New("no manager is known")
 	}
 	return errors.Join(errs...)
+}
+
+// connectedFirst moves the manager of the node's session to the front, because a manager that is off costs seconds.
+func (m *member) connectedFirst(addrs []string) []string {
+	if m.agent == nil {
+		return addrs
+	}
+	if i := slices.Index(addrs, m.agent.Status().Manager); i > 0 {
+		return slices.Concat(addrs[i:], addrs[:i])
+	}
+	return addrs
 }
 
 func (m *member) renewed() {

@@ -168,22 +168,21 @@ func (m *member) clusterEpoch() uint64 {
 	return max(m.epoch, m.set.Cluster.Epoch)
 }
 
-// lostManagers reports whether the join token belongs to the node's own cluster and none of the known managers answers.
-func (m *member) lostManagers(token string) bool {
-	t, err := ca.ParseToken(token)
+// lostManagers reports whether none of the known managers answers.
+func (m *member) lostManagers() bool {
 	m.mu.Lock()
 	a := m.agent
 	m.mu.Unlock()
-	return err == nil && t.Digest == m.id.RootDigest() && a != nil && a.Status().Manager == ""
+	return a != nil && a.Status().Manager == ""
 }
 
 // follow connects the node to its cluster through the addresses of new managers. All tasks go on.
-func (m *member) follow(ctx context.Context, managers []string) (*pb.JoinClusterResponse, error) {
+func (m *member) follow(ctx context.Context, t ca.Token, managers []string) (*pb.JoinClusterResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, formTimeout)
 	defer cancel()
 	last := errors.New("a manager's address HOST:PORT is missing")
 	for _, addr := range managers {
-		conn, err := m.dial(ctx, addr)
+		conn, err := m.id.DialByToken(t, addr)
 		if err != nil {
 			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}

@@ -138,8 +138,9 @@ type Clock struct {
 
 // Cert is the node's certificate.
 type Cert struct {
-	NotBefore, NotAfter time.Time
-	Err                 string // why it cannot be read
+	NotBefore, NotAfter         time.Time
+	RootNotBefore, RootNotAfter time.Time
+	Err                         string // why it cannot be read
 }
 
 // Path is the connection to another node.
@@ -170,7 +171,8 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, managers, encryption, nodes, pathMTU,
+		subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, rootCertificate,
+		managers, encryption, nodes, pathMTU,
 		ambiguousNames, sparedPorts, leftovers,
 	} {
 		out = append(out, check(f)...)

@@ -63,9 +63,10 @@ func (m *members) setClock(node string) {
 	m.do(os.WriteFile(filepath.Join(m.clocks.dir, node), fmt.Appendln(nil, m.clocks.passed+wrong), 0o644))
 }
 
-// blackout takes the power of all nodes for a time.
+// blackout takes the power of all nodes for a time, just after a rotation of the root has begun.
 func (m *members) blackout(d time.Duration) {
 	m.t.Helper()
+	m.awaitOutput(m.awake(true, false)[0], "swarmnet cluster ca --rotate --detach", "BEGIN CERTIFICATE")
 	m.say("%v pass", d)
 	m.clocks.passed += d
 	m.powerOff(m.awake(true, true))

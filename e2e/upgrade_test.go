@@ -155,11 +155,13 @@ func TestE2EUpgrade(t *testing.T) {
 		r.waitWorking("n3")
 		r.complete()
 	})
+	f.during("the old version's root is replaced", func() { r.must("n1", "cluster", "ca", "--rotate") })
 	if err := r.StartVersion(t.Context(), "n5", old); err != nil {
 		t.Fatal(err)
 	}
 	r.refused("n5", 1, []string{"the cluster has feature level", "install version"}, join("n5", "manager")...)
 	r.must("n5", join("n5", "worker")...)
+	r.refused("n1", 1, []string{"node n5", "can change its root"}, "cluster", "ca", "--rotate")
 	r.refused("n1", 1, []string{"n5 cannot be a manager", "upgrade it first"}, "node", "promote", "n5")
 
 	// Neither the old daemon nor its agent gets a setting that it would ignore.

@@ -125,12 +125,15 @@ func (m *Manager) RoleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, er
 		}
 		c, ok = m.View().AdminCert(p.AdminCert())
 	}
+	cluster, _ := m.View().Cluster()
 	var why string
 	switch {
 	case !ok:
 		why = "is not known to the cluster, which may have been restored from an older backup"
 	case c.Revoked:
 		why = "was revoked"
+	case ca.Retired(cluster.CA, p.Root), ca.Retired(cluster.CA, c.Root): // the handshake may have been before that
+		why = "is from a root that was replaced"
 	default:
 		return c.Role, nil
 	}

@@ -119,6 +119,8 @@ func (c tableCaller) request(method string, m *running) proto.Message {
 	switch method {
 	case pb.Control_Events_FullMethodName:
 		return &pb.EventsRequest{Until: timestamppb.Now()}
+	case pb.CA_RotateRoot_FullMethodName:
+		return &pb.RotateRootRequest{CaCert: []byte("none")}
 	case pb.RaftMembership_Join_FullMethodName:
 		return &pb.JoinGroupRequest{NodeId: string(m.cfg.Identity.NodeID())}
 	case pb.Raft_Messages_FullMethodName:

@@ -65,6 +65,7 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 		results, err := s.m.Propose(ctx, "node:"+string(id), state.CreateNode{Node: swarmnet.Node{
 			ID: id, Spec: swarmnet.NodeSpec{Role: role, Availability: availability}, Role: role,
 			Description: swarmnet.NodeDescription{Hostname: req.GetHostname()}, CertSerial: serial,
+			RootStage: cluster.CA.Stage,
 		}})
 		if err != nil {
 			return nil, s.m.rpcError(err)
@@ -102,7 +103,11 @@ func (s *caServer) Renew(ctx context.Context, req *pb.RenewRequest) (*pb.Certifi
 	if err != nil {
 		return nil, err
 	}
-	results, err := s.m.Propose(ctx, "node:"+string(id), state.SetNodeCert{ID: id, Role: role, Serial: serial})
+	results, err := s.m.Propose(ctx, "node:"+string(id), state.SetNodeCert{
+		ID: id, Role: role, Serial: serial,
+		// Older versions report 0. After a restore, the node may be ahead.
+		RootStage: min(cmp.Or(req.GetRootStage(), n.RootStage), cluster.CA.Stage),
+	})
 	if err != nil {
 		return nil, s.m.rpcError(err)
 	}
@@ -121,7 +126,7 @@ func (m *Manager) Renew(ctx context.Context) error {
 		return err
 	}
 	self := ca.Peer{Subject: ca.Subject{Cluster: id.ClusterID(), Node: id.NodeID(), Kind: ca.KindOf(id.Role())}, Issued: id.Issued()}
-	cert, err := m.ca.Renew(rpcauth.WithPeer(ctx, self), &pb.RenewRequest{Csr: csr})
+	cert, err := m.ca.Renew(rpcauth.WithPeer(ctx, self), &pb.RenewRequest{Csr: csr, RootStage: id.RootStage()})
 	if err != nil {
 		return errors.New(status.Convert(err).Message())
 	}

@@ -172,6 +172,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if log := m.cfg.AuditLog; log != nil {
 		g.Go(func() error { m.writeAuditLog(gctx, log); return nil })
 	}
+	g.Go(func() error { return m.closeRetired(gctx) })
 	g.Go(func() error { return m.start(gctx) })
 	g.Go(func() error { return m.findMembers(gctx, node) })
 	err = g.Wait()

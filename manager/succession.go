@@ -35,15 +35,21 @@ func (m *Manager) admitEpoch(epoch uint64) error {
 	if !ok || epoch == 0 || epoch >= c.Epoch {
 		return nil
 	}
-	signature, err := ca.SignEpoch(c)
+	proof, err := successorOf(c)
 	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
-	st, err := status.New(codes.FailedPrecondition, ErrSucceeded.Error()).WithDetails(&pb.Successor{Epoch: c.Epoch, Signature: signature})
+	st, err := status.New(codes.FailedPrecondition, ErrSucceeded.Error()).WithDetails(proof)
 	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
 	return st.Err()
+}
+
+// successorOf returns the proof of a cluster's epoch.
+func successorOf(c swarmnet.Cluster) (*pb.Successor, error) {
+	signature, err := ca.SignEpoch(c)
+	return &pb.Successor{Epoch: c.Epoch, Signature: signature, Cross: ca.CrossCerts(c.CA)}, err
 }
 
 // admitGroup refuses raft messages of a member with another epoch. Its group counts members by itself, so the same raft
@@ -68,7 +74,7 @@ func (m *Manager) checkRefusal(err error) {
 
 // acceptSuccessor ends this manager if s is correctly signed and has a higher epoch.
 func (m *Manager) acceptSuccessor(s *pb.Successor) error {
-	if err := m.cfg.Identity.VerifyEpoch(s.GetEpoch(), s.GetSignature()); err != nil {
+	if err := m.cfg.Identity.VerifyEpoch(s.GetEpoch(), s.GetSignature(), s.GetCross()...); err != nil {
 		return err
 	}
 	if s.GetEpoch() > m.epoch() {
@@ -134,7 +140,7 @@ func (m *Manager) announceTo(ctx context.Context, f formerManager) bool {
 	if !ok || n.Spec.Role == swarmnet.RoleManager { // removed, or promoted again
 		return true
 	}
-	signature, err := ca.SignEpoch(c)
+	proof, err := successorOf(c)
 	if err != nil {
 		m.log.Error("cannot announce the new cluster to the former managers", "error", err)
 		return true
@@ -146,7 +152,7 @@ func (m *Manager) announceTo(ctx context.Context, f formerManager) bool {
 		return true
 	}
 	defer conn.Close()
-	_, err = pb.NewSuccessionClient(conn).Announce(ctx, &pb.Successor{Epoch: c.Epoch, Signature: signature})
+	_, err = pb.NewSuccessionClient(conn).Announce(ctx, proof)
 	m.checkRefusal(err)
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled:

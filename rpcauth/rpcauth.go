@@ -153,6 +153,10 @@ func expiredError(p ca.Peer) error {
 	if !p.IsNode() {
 		cure = "make a new one on a manager with `swarmnet cluster admin-cert`"
 	}
+	if p.Retired {
+		return status.Errorf(codes.Unauthenticated, "the certificate of %s is from a root that was replaced: %s",
+			p.Node, cure)
+	}
 	return status.Errorf(codes.Unauthenticated, "the certificate of %s ran out at %s: %s",
 		p.Node, p.Expired.UTC().Format(time.RFC3339), cure)
 }

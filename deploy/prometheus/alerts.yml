@@ -108,7 +108,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.which }} certificate of {{ $labels.instance }} expires soon."
-          description: "A node renews its certificate half-way. Its log says why that fails."
+          description: "A node renews its certificate half-way: see its log. For the root, run cluster ca --rotate."
       - alert: SwarmnetNetworkNearlyFull
         expr: >-
           sum by (job, network) (swarmnet_network_addresses{state="used"})

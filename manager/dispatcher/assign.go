@@ -53,7 +53,7 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	addNode(s, a, node)
 	if mesh {
 		for n := range s.Nodes() {
-			a.Nodes[n.ID] = redactNode(n)
+			a.Nodes[n.ID] = redactNode(n, a.Self)
 		}
 	}
 	return a
@@ -75,14 +75,17 @@ func addNetwork(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NetworkID)
 
 func addNode(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NodeID) {
 	if n, ok := s.Node(id); ok && id != "" {
-		a.Nodes[id] = redactNode(n)
+		a.Nodes[id] = redactNode(n, a.Self)
 	}
 }
 
 // redactNode removes the fields that other nodes do not use, so that a change in them does not lead to a new set. These
 // are the certificate, ports and parts that the node fails to apply, the routes of its host, and the labels, which only
 // the scheduler reads.
-func redactNode(n swarmnet.Node) swarmnet.Node {
+func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
+	if n.ID != reader {
+		n.RootStage = 0
+	}
 	n.Spec.Labels = nil
 	n.Degraded, n.Failures, n.Description.Routes = nil, nil, nil
 	n.CertSerial, n.Applied, n.SpecUpdated, n.Meta.Updated, n.Meta.UpdatedAt = "", 0, 0, 0, time.Time{}
@@ -109,7 +112,7 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 	c, _ := s.Cluster()
 	v := swarmnet.ClusterView{
 		ID: c.ID, Epoch: c.Epoch, DataPathPort: c.Spec.DataPathPort, GossipKeys: c.GossipKeys, RootCert: c.CA.RootCert,
-		FeatureLevel: c.FeatureLevel, AddressRest: c.Spec.AddressRest,
+		FeatureLevel: c.FeatureLevel, AddressRest: c.Spec.AddressRest, RootStage: c.CA.Stage,
 	}
 	if s.Encrypts() {
 		v.Encryption, v.EncryptedSubnets = c.Spec.Encryption.WithDefaults(), s.EncryptedSubnets()

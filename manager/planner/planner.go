@@ -31,6 +31,7 @@ func Run(s *state.State, now, leaderSince time.Time) Result {
 		before := len(d.Commands())
 		next := earlier(orchestrator.Run(d, leaderSince), allocator.Run(d))
 		scheduler.Run(d)
+		endRootRotation(d)
 		if len(d.Commands()) == before {
 			return Result{Commands: d.Commands(), Next: next, Complete: true}
 		}

@@ -150,8 +150,8 @@ func (c SetNodeCert) apply(x *tx) *Rejection {
 	if c.Role > swarmnet.RoleManager {
 		return reject(InvalidArgument, "role %s does not exist: worker and manager do", c.Role)
 	}
-	if n.Role != c.Role || n.CertSerial != c.Serial {
-		n.Role, n.CertSerial = c.Role, c.Serial
+	if n.Role != c.Role || n.CertSerial != c.Serial || n.RootStage != c.RootStage {
+		n.Role, n.CertSerial, n.RootStage = c.Role, c.Serial, c.RootStage
 		x.putNode(n)
 	}
 	return nil

@@ -39,7 +39,12 @@ func everyCommand() []Command {
 		CreateNode{swarmnet.Node{ID: node, Spec: swarmnet.NodeSpec{Name: "n", Role: swarmnet.RoleManager}}},
 		UpdateNode{node, swarmnet.NodeSpec{Labels: map[string]string{"a": "b"}, Availability: swarmnet.AvailabilityDrain}, 7},
 		SetNodeRole{node, swarmnet.RoleManager},
-		SetNodeCert{node, swarmnet.RoleManager, "abc"},
+		SetNodeCert{node, swarmnet.RoleManager, "abc", 2},
+		BeginRootRotation{
+			swarmnet.CA{Stage: 1, Former: []swarmnet.FormerRoot{{Cert: []byte("a"), Cross: []byte("b")}}},
+			[]swarmnet.JoinToken{{Secret: "s"}},
+		},
+		EndRootRotation{1},
 		AssignRaftID{node},
 		SetRaftID{node, 4},
 		ClearRaftID{node},
@@ -82,7 +87,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 42 {
+	if len(seen) != len(in.Commands) || len(seen) != 44 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

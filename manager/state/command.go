@@ -30,6 +30,17 @@ type (
 	RaiseLevel struct{ Level uint32 }
 )
 
+// The root certificate.
+type (
+	// BeginRootRotation replaces the authority and all join tokens.
+	BeginRootRotation struct {
+		CA     swarmnet.CA
+		Tokens []swarmnet.JoinToken
+	}
+	// EndRootRotation ends the rotation with this CA.Stage. The former root is then invalid.
+	EndRootRotation struct{ Stage uint32 }
+)
+
 // Nodes.
 type (
 	// CreateNode adds a node that has joined. It gets the smallest free Index.
@@ -51,6 +62,8 @@ type (
 		ID     swarmnet.NodeID
 		Role   swarmnet.Role
 		Serial string
+		// RootStage is the CA.Stage that the node had stored when it asked for the certificate.
+		RootStage uint32
 	}
 	// AssignRaftID gives a node the next raft id of the cluster, unless the node has one. The result contains the id.
 	AssignRaftID struct{ Node swarmnet.NodeID }

@@ -103,7 +103,12 @@ func (d *decoding) command(m *pb.Command) Command {
 		return SetNodeRole{swarmnet.NodeID(c.SetNodeRole.GetId()), d.role(c.SetNodeRole.GetRole())}
 	case *pb.Command_SetNodeCert:
 		u := c.SetNodeCert
-		return SetNodeCert{swarmnet.NodeID(u.GetId()), d.role(u.GetRole()), u.GetSerial()}
+		return SetNodeCert{swarmnet.NodeID(u.GetId()), d.role(u.GetRole()), u.GetSerial(), u.GetRootStage()}
+	case *pb.Command_BeginRootRotation:
+		v := d.cluster(&pb.Cluster{Ca: c.BeginRootRotation.GetCa(), Tokens: c.BeginRootRotation.GetTokens()})
+		return BeginRootRotation{v.CA, v.Tokens}
+	case *pb.Command_EndRootRotation:
+		return EndRootRotation{c.EndRootRotation}
 	case *pb.Command_AssignRaftId:
 		return AssignRaftID{swarmnet.NodeID(c.AssignRaftId)}
 	case *pb.Command_SetRaftId:

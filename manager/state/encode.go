@@ -107,7 +107,14 @@ func encodeCommand(c Command) (*pb.Command, error) {
 	case SetNodeRole:
 		m.Command = &pb.Command_SetNodeRole{SetNodeRole: &pb.SetNodeRole{Id: string(c.ID), Role: wire.RoleToProto(c.Role)}}
 	case SetNodeCert:
-		m.Command = &pb.Command_SetNodeCert{SetNodeCert: &pb.SetNodeCert{Id: string(c.ID), Role: wire.RoleToProto(c.Role), Serial: c.Serial}}
+		m.Command = &pb.Command_SetNodeCert{SetNodeCert: &pb.SetNodeCert{
+			Id: string(c.ID), Role: wire.RoleToProto(c.Role), Serial: c.Serial, RootStage: c.RootStage,
+		}}
+	case BeginRootRotation:
+		v := wire.ClusterToProto(swarmnet.Cluster{CA: c.CA, Tokens: c.Tokens})
+		m.Command = &pb.Command_BeginRootRotation{BeginRootRotation: &pb.BeginRootRotation{Ca: v.Ca, Tokens: v.Tokens}}
+	case EndRootRotation:
+		m.Command = &pb.Command_EndRootRotation{EndRootRotation: c.Stage}
 	case AssignRaftID:
 		m.Command = &pb.Command_AssignRaftId{AssignRaftId: string(c.Node)}
 	case SetRaftID:

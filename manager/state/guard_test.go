@@ -107,7 +107,7 @@ func TestVersionCountsSpecs(t *testing.T) {
 		web, _ := s.Service(id[swarmnet.ServiceID]("svc"))
 		n, _ := s.Node(id[swarmnet.NodeID]("n2"))
 		c, _ := s.Cluster()
-		s = apply(t, s, SetUpdateStatus{web.ID, web.SpecVersion, swarmnet.UpdateStatus{State: swarmnet.UpdateCompleted}}, SetNodeCert{n.ID, swarmnet.RoleWorker, "7"}, SetTokens{})
+		s = apply(t, s, SetUpdateStatus{web.ID, web.SpecVersion, swarmnet.UpdateStatus{State: swarmnet.UpdateCompleted}}, SetNodeCert{n.ID, swarmnet.RoleWorker, "7", 0}, SetTokens{})
 		web.Spec.Replicas++
 		n.Spec.Name = "renamed"
 		c.Spec.TaskHistory++

@@ -69,7 +69,7 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 			return &pb.JoinToken{Role: RoleToProto(t.Role), SecretHash: octets(t.SecretHash), Secret: t.Secret}
 		}),
 		GossipKeys: each(c.GossipKeys, gossipKeyTo),
-		Ca:         &pb.CertificateAuthority{RootCert: octets(c.CA.RootCert), RootKey: octets(c.CA.RootKey), Digest: c.CA.Digest},
+		Ca:         CAToProto(c.CA),
 		Epoch:      c.Epoch, FeatureLevel: c.FeatureLevel, SpecUpdated: c.SpecUpdated,
 	}
 }
@@ -92,10 +92,8 @@ func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
 			return swarmnet.JoinToken{Role: d.role(t.GetRole()), SecretHash: octets(t.GetSecretHash()), Secret: t.GetSecret()}
 		}),
 		GossipKeys: each(m.GetGossipKeys(), gossipKeyFrom),
-		CA: swarmnet.CA{
-			RootCert: octets(m.GetCa().GetRootCert()), RootKey: octets(m.GetCa().GetRootKey()), Digest: m.GetCa().GetDigest(),
-		},
-		Epoch: m.GetEpoch(), FeatureLevel: m.GetFeatureLevel(), SpecUpdated: m.GetSpecUpdated(),
+		CA:         CAFromProto(m.GetCa()),
+		Epoch:      m.GetEpoch(), FeatureLevel: m.GetFeatureLevel(), SpecUpdated: m.GetSpecUpdated(),
 	}
 }
 
@@ -103,9 +101,9 @@ func ClusterViewToProto(v swarmnet.ClusterView) *pb.ClusterView {
 	return &pb.ClusterView{
 		Id: string(v.ID), Epoch: v.Epoch, DataPathPort: uint32(v.DataPathPort), GossipKeys: each(v.GossipKeys, gossipKeyTo),
 		RootCert: octets(v.RootCert), Managers: words(v.Managers), FeatureLevel: v.FeatureLevel,
-		AddressRest: durationTo(v.AddressRest),
-		Attachable:  each(v.Attachable, NetworkToProto),
-		Encryption:  encryptionTo(v.Encryption), EncryptedSubnets: each(v.EncryptedSubnets, prefixTo),
+		AddressRest: durationTo(v.AddressRest), RootStage: v.RootStage,
+		Attachable: each(v.Attachable, NetworkToProto),
+		Encryption: encryptionTo(v.Encryption), EncryptedSubnets: each(v.EncryptedSubnets, prefixTo),
 	}
 }
 
@@ -118,7 +116,7 @@ func (d *decoder) clusterView(m *pb.ClusterView) swarmnet.ClusterView {
 		ID: swarmnet.ClusterID(m.GetId()), Epoch: m.GetEpoch(), DataPathPort: d.port("data_path_port", m.GetDataPathPort()),
 		GossipKeys: each(m.GetGossipKeys(), gossipKeyFrom), RootCert: octets(m.GetRootCert()), Managers: words(m.GetManagers()),
 		FeatureLevel: m.GetFeatureLevel(), AddressRest: d.duration("address_rest", m.GetAddressRest()),
-		Attachable: decodeEach(d, m.GetAttachable(), (*decoder).network),
+		Attachable: decodeEach(d, m.GetAttachable(), (*decoder).network), RootStage: m.GetRootStage(),
 		Encryption: d.encryption(m.GetEncryption()),
 		EncryptedSubnets: each(m.GetEncryptedSubnets(), func(p *pb.Prefix) netip.Prefix {
 			return d.prefix("encrypted_subnets", p)

@@ -114,7 +114,9 @@ func (x *JoinRequest) GetPreview() bool {
 type RenewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Certificate request (PKCS #10, DER).
-	Csr           []byte `protobuf:"bytes,1,opt,name=csr,proto3" json:"csr,omitempty"`
+	Csr []byte `protobuf:"bytes,1,opt,name=csr,proto3" json:"csr,omitempty"`
+	// CertificateAuthority.stage that the node has stored. Only for Renew.
+	RootStage     uint32 `protobuf:"varint,10,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -156,10 +158,134 @@ func (x *RenewRequest) GetCsr() []byte {
 	return nil
 }
 
+func (x *RenewRequest) GetRootStage() uint32 {
+	if x != nil {
+		return x.RootStage
+	}
+	return 0
+}
+
+type RotateRootRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Certificate of an external root or intermediate, with those of its issuers, PEM. Empty: a new root is made.
+	CaCert []byte `protobuf:"bytes,1,opt,name=ca_cert,json=caCert,proto3" json:"ca_cert,omitempty"`
+	// Private key of ca_cert, PEM.
+	CaKey         []byte `protobuf:"bytes,2,opt,name=ca_key,json=caKey,proto3" json:"ca_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateRootRequest) Reset() {
+	*x = RotateRootRequest{}
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateRootRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateRootRequest) ProtoMessage() {}
+
+func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
+func (*RotateRootRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_ca_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RotateRootRequest) GetCaCert() []byte {
+	if x != nil {
+		return x.CaCert
+	}
+	return nil
+}
+
+func (x *RotateRootRequest) GetCaKey() []byte {
+	if x != nil {
+		return x.CaKey
+	}
+	return nil
+}
+
+type RotateRootResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// New root certificate, PEM.
+	Root []byte `protobuf:"bytes,1,opt,name=root,proto3" json:"root,omitempty"`
+	// CertificateAuthority.stage at the end of this rotation.
+	EndStage uint32 `protobuf:"varint,2,opt,name=end_stage,json=endStage,proto3" json:"end_stage,omitempty"`
+	// The caller's admin certificate, signed by the new root, PEM. Empty on the local socket.
+	AdminCert     []byte `protobuf:"bytes,3,opt,name=admin_cert,json=adminCert,proto3" json:"admin_cert,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateRootResponse) Reset() {
+	*x = RotateRootResponse{}
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateRootResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateRootResponse) ProtoMessage() {}
+
+func (x *RotateRootResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateRootResponse.ProtoReflect.Descriptor instead.
+func (*RotateRootResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_ca_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RotateRootResponse) GetRoot() []byte {
+	if x != nil {
+		return x.Root
+	}
+	return nil
+}
+
+func (x *RotateRootResponse) GetEndStage() uint32 {
+	if x != nil {
+		return x.EndStage
+	}
+	return 0
+}
+
+func (x *RotateRootResponse) GetAdminCert() []byte {
+	if x != nil {
+		return x.AdminCert
+	}
+	return nil
+}
+
 // Certificate is a signed certificate, with the data that its holder needs.
 type Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The certificate, PEM.
+	// The certificate, PEM. For a node, a block with the CertificateAuthority follows, without its key.
 	Cert []byte `protobuf:"bytes,1,opt,name=cert,proto3" json:"cert,omitempty"`
 	// Root certificate of the cluster, PEM.
 	Root []byte `protobuf:"bytes,2,opt,name=root,proto3" json:"root,omitempty"`
@@ -183,7 +309,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_swarmnet_v1_ca_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -195,7 +321,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_ca_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -208,7 +334,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_ca_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_ca_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Certificate) GetCert() []byte {
@@ -285,9 +411,20 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\bhostname\x18\x03 \x01(\tR\bhostname\x12=\n" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12#\n" +
 	"\rfeature_level\x18\x05 \x01(\rR\ffeatureLevel\x12\x18\n" +
-	"\apreview\x18\x06 \x01(\bR\apreview\" \n" +
+	"\apreview\x18\x06 \x01(\bR\apreview\"?\n" +
 	"\fRenewRequest\x12\x10\n" +
-	"\x03csr\x18\x01 \x01(\fR\x03csr\"\x96\x02\n" +
+	"\x03csr\x18\x01 \x01(\fR\x03csr\x12\x1d\n" +
+	"\n" +
+	"root_stage\x18\n" +
+	" \x01(\rR\trootStage\"C\n" +
+	"\x11RotateRootRequest\x12\x17\n" +
+	"\aca_cert\x18\x01 \x01(\fR\x06caCert\x12\x15\n" +
+	"\x06ca_key\x18\x02 \x01(\fR\x05caKey\"d\n" +
+	"\x12RotateRootResponse\x12\x12\n" +
+	"\x04root\x18\x01 \x01(\fR\x04root\x12\x1b\n" +
+	"\tend_stage\x18\x02 \x01(\rR\bendStage\x12\x1d\n" +
+	"\n" +
+	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\x96\x02\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x17\n" +
@@ -300,10 +437,12 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\vingress_vni\x18\b \x01(\rR\n" +
 	"ingressVni\x12\x1d\n" +
 	"\n" +
-	"unlock_key\x18\x1e \x01(\tR\tunlockKey2\xd8\x01\n" +
+	"unlock_key\x18\x1e \x01(\tR\tunlockKey2\xae\x02\n" +
 	"\x02CA\x12C\n" +
 	"\x04Join\x12\x18.swarmnet.v1.JoinRequest\x1a\x18.swarmnet.v1.Certificate\"\a\x8a\xb5\x18\x03\x01\x02\x03\x12D\n" +
-	"\x05Renew\x12\x19.swarmnet.v1.RenewRequest\x1a\x18.swarmnet.v1.Certificate\"\x06\x8a\xb5\x18\x02\x02\x03\x12G\n" +
+	"\x05Renew\x12\x19.swarmnet.v1.RenewRequest\x1a\x18.swarmnet.v1.Certificate\"\x06\x8a\xb5\x18\x02\x02\x03\x12T\n" +
+	"\n" +
+	"RotateRoot\x12\x1e.swarmnet.v1.RotateRootRequest\x1a\x1f.swarmnet.v1.RotateRootResponse\"\x05\x8a\xb5\x18\x01\x04\x12G\n" +
 	"\tAdminCert\x12\x19.swarmnet.v1.RenewRequest\x1a\x18.swarmnet.v1.Certificate\"\x05\x8a\xb5\x18\x01\x04B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
@@ -318,25 +457,29 @@ func file_swarmnet_v1_ca_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_ca_proto_rawDescData
 }
 
-var file_swarmnet_v1_ca_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_swarmnet_v1_ca_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_swarmnet_v1_ca_proto_goTypes = []any{
-	(*JoinRequest)(nil),  // 0: swarmnet.v1.JoinRequest
-	(*RenewRequest)(nil), // 1: swarmnet.v1.RenewRequest
-	(*Certificate)(nil),  // 2: swarmnet.v1.Certificate
-	(Availability)(0),    // 3: swarmnet.v1.Availability
-	(Role)(0),            // 4: swarmnet.v1.Role
+	(*JoinRequest)(nil),        // 0: swarmnet.v1.JoinRequest
+	(*RenewRequest)(nil),       // 1: swarmnet.v1.RenewRequest
+	(*RotateRootRequest)(nil),  // 2: swarmnet.v1.RotateRootRequest
+	(*RotateRootResponse)(nil), // 3: swarmnet.v1.RotateRootResponse
+	(*Certificate)(nil),        // 4: swarmnet.v1.Certificate
+	(Availability)(0),          // 5: swarmnet.v1.Availability
+	(Role)(0),                  // 6: swarmnet.v1.Role
 }
 var file_swarmnet_v1_ca_proto_depIdxs = []int32{
-	3, // 0: swarmnet.v1.JoinRequest.availability:type_name -> swarmnet.v1.Availability
-	4, // 1: swarmnet.v1.Certificate.role:type_name -> swarmnet.v1.Role
+	5, // 0: swarmnet.v1.JoinRequest.availability:type_name -> swarmnet.v1.Availability
+	6, // 1: swarmnet.v1.Certificate.role:type_name -> swarmnet.v1.Role
 	0, // 2: swarmnet.v1.CA.Join:input_type -> swarmnet.v1.JoinRequest
 	1, // 3: swarmnet.v1.CA.Renew:input_type -> swarmnet.v1.RenewRequest
-	1, // 4: swarmnet.v1.CA.AdminCert:input_type -> swarmnet.v1.RenewRequest
-	2, // 5: swarmnet.v1.CA.Join:output_type -> swarmnet.v1.Certificate
-	2, // 6: swarmnet.v1.CA.Renew:output_type -> swarmnet.v1.Certificate
-	2, // 7: swarmnet.v1.CA.AdminCert:output_type -> swarmnet.v1.Certificate
-	5, // [5:8] is the sub-list for method output_type
-	2, // [2:5] is the sub-list for method input_type
+	2, // 4: swarmnet.v1.CA.RotateRoot:input_type -> swarmnet.v1.RotateRootRequest
+	1, // 5: swarmnet.v1.CA.AdminCert:input_type -> swarmnet.v1.RenewRequest
+	4, // 6: swarmnet.v1.CA.Join:output_type -> swarmnet.v1.Certificate
+	4, // 7: swarmnet.v1.CA.Renew:output_type -> swarmnet.v1.Certificate
+	3, // 8: swarmnet.v1.CA.RotateRoot:output_type -> swarmnet.v1.RotateRootResponse
+	4, // 9: swarmnet.v1.CA.AdminCert:output_type -> swarmnet.v1.Certificate
+	6, // [6:10] is the sub-list for method output_type
+	2, // [2:6] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -355,7 +498,7 @@ func file_swarmnet_v1_ca_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_ca_proto_rawDesc), len(file_swarmnet_v1_ca_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,9 +19,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	CA_Join_FullMethodName      = "/swarmnet.v1.CA/Join"
-	CA_Renew_FullMethodName     = "/swarmnet.v1.CA/Renew"
-	CA_AdminCert_FullMethodName = "/swarmnet.v1.CA/AdminCert"
+	CA_Join_FullMethodName       = "/swarmnet.v1.CA/Join"
+	CA_Renew_FullMethodName      = "/swarmnet.v1.CA/Renew"
+	CA_RotateRoot_FullMethodName = "/swarmnet.v1.CA/RotateRoot"
+	CA_AdminCert_FullMethodName  = "/swarmnet.v1.CA/AdminCert"
 )
 
 // CAClient is the client API for CA service.
@@ -35,6 +36,9 @@ type CAClient interface {
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*Certificate, error)
 	// Renew signs a new certificate for the calling node, with its desired role.
 	Renew(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*Certificate, error)
+	// RotateRoot begins to replace the root certificate and the join tokens. The managers complete that by themselves:
+	// see CertificateAuthority.stage and Node.root_stage. The admin certificates of the former root are then invalid.
+	RotateRoot(ctx context.Context, in *RotateRootRequest, opts ...grpc.CallOption) (*RotateRootResponse, error)
 	// AdminCert signs a certificate for a user or a program. Its holder may call the methods for CALLER_ADMIN on the TLS
 	// port of every manager. It is valid for 90 days, and has the name and the role "admin": see Access for others.
 	AdminCert(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*Certificate, error)
@@ -68,6 +72,16 @@ func (c *cAClient) Renew(ctx context.Context, in *RenewRequest, opts ...grpc.Cal
 	return out, nil
 }
 
+func (c *cAClient) RotateRoot(ctx context.Context, in *RotateRootRequest, opts ...grpc.CallOption) (*RotateRootResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RotateRootResponse)
+	err := c.cc.Invoke(ctx, CA_RotateRoot_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *cAClient) AdminCert(ctx context.Context, in *RenewRequest, opts ...grpc.CallOption) (*Certificate, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Certificate)
@@ -89,6 +103,9 @@ type CAServer interface {
 	Join(context.Context, *JoinRequest) (*Certificate, error)
 	// Renew signs a new certificate for the calling node, with its desired role.
 	Renew(context.Context, *RenewRequest) (*Certificate, error)
+	// RotateRoot begins to replace the root certificate and the join tokens. The managers complete that by themselves:
+	// see CertificateAuthority.stage and Node.root_stage. The admin certificates of the former root are then invalid.
+	RotateRoot(context.Context, *RotateRootRequest) (*RotateRootResponse, error)
 	// AdminCert signs a certificate for a user or a program. Its holder may call the methods for CALLER_ADMIN on the TLS
 	// port of every manager. It is valid for 90 days, and has the name and the role "admin": see Access for others.
 	AdminCert(context.Context, *RenewRequest) (*Certificate, error)
@@ -107,6 +124,9 @@ func (UnimplementedCAServer) Join(context.Context, *JoinRequest) (*Certificate, 
 }
 func (UnimplementedCAServer) Renew(context.Context, *RenewRequest) (*Certificate, error) {
 	return nil, status.Error(codes.Unimplemented, "method Renew not implemented")
+}
+func (UnimplementedCAServer) RotateRoot(context.Context, *RotateRootRequest) (*RotateRootResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RotateRoot not implemented")
 }
 func (UnimplementedCAServer) AdminCert(context.Context, *RenewRequest) (*Certificate, error) {
 	return nil, status.Error(codes.Unimplemented, "method AdminCert not implemented")
@@ -168,6 +188,24 @@ func _CA_Renew_Handler(srv interface{}, ctx context.Context, dec func(interface{
 	return interceptor(ctx, in, info, handler)
 }
 
+func _CA_RotateRoot_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RotateRootRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CAServer).RotateRoot(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CA_RotateRoot_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CAServer).RotateRoot(ctx, req.(*RotateRootRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _CA_AdminCert_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RenewRequest)
 	if err := dec(in); err != nil {
@@ -200,6 +238,10 @@ var CA_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Renew",
 			Handler:    _CA_Renew_Handler,
+		},
+		{
+			MethodName: "RotateRoot",
+			Handler:    _CA_RotateRoot_Handler,
 		},
 		{
 			MethodName: "AdminCert",

@@ -145,6 +145,8 @@ type Command struct {
 	//	*Command_CreateAdminCert
 	//	*Command_RevokeAdminCerts
 	//	*Command_RevokeUnlistedCerts
+	//	*Command_BeginRootRotation
+	//	*Command_EndRootRotation
 	Command       isCommand_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -583,6 +585,24 @@ func (x *Command) GetRevokeUnlistedCerts() bool {
 	return false
 }
 
+func (x *Command) GetBeginRootRotation() *BeginRootRotation {
+	if x != nil {
+		if x, ok := x.Command.(*Command_BeginRootRotation); ok {
+			return x.BeginRootRotation
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEndRootRotation() uint32 {
+	if x != nil {
+		if x, ok := x.Command.(*Command_EndRootRotation); ok {
+			return x.EndRootRotation
+		}
+	}
+	return 0
+}
+
 type isCommand_Command interface {
 	isCommand_Command()
 }
@@ -767,6 +787,15 @@ type Command_RevokeUnlistedCerts struct {
 	RevokeUnlistedCerts bool `protobuf:"varint,112,opt,name=revoke_unlisted_certs,json=revokeUnlistedCerts,proto3,oneof"`
 }
 
+type Command_BeginRootRotation struct {
+	BeginRootRotation *BeginRootRotation `protobuf:"bytes,70,opt,name=begin_root_rotation,json=beginRootRotation,proto3,oneof"`
+}
+
+type Command_EndRootRotation struct {
+	// The stage of the rotation.
+	EndRootRotation uint32 `protobuf:"varint,71,opt,name=end_root_rotation,json=endRootRotation,proto3,oneof"`
+}
+
 func (*Command_CreateCluster) isCommand_Command() {}
 
 func (*Command_UpdateCluster) isCommand_Command() {}
@@ -854,6 +883,10 @@ func (*Command_CreateAdminCert) isCommand_Command() {}
 func (*Command_RevokeAdminCerts) isCommand_Command() {}
 
 func (*Command_RevokeUnlistedCerts) isCommand_Command() {}
+
+func (*Command_BeginRootRotation) isCommand_Command() {}
+
+func (*Command_EndRootRotation) isCommand_Command() {}
 
 type UpdateCluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1114,6 +1147,7 @@ type SetNodeCert struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Role          Role                   `protobuf:"varint,2,opt,name=role,proto3,enum=swarmnet.v1.Role" json:"role,omitempty"`
 	Serial        string                 `protobuf:"bytes,3,opt,name=serial,proto3" json:"serial,omitempty"`
+	RootStage     uint32                 `protobuf:"varint,4,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1169,6 +1203,65 @@ func (x *SetNodeCert) GetSerial() string {
 	return ""
 }
 
+func (x *SetNodeCert) GetRootStage() uint32 {
+	if x != nil {
+		return x.RootStage
+	}
+	return 0
+}
+
+type BeginRootRotation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ca            *CertificateAuthority  `protobuf:"bytes,1,opt,name=ca,proto3" json:"ca,omitempty"`
+	Tokens        []*JoinToken           `protobuf:"bytes,2,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginRootRotation) Reset() {
+	*x = BeginRootRotation{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginRootRotation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginRootRotation) ProtoMessage() {}
+
+func (x *BeginRootRotation) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginRootRotation.ProtoReflect.Descriptor instead.
+func (*BeginRootRotation) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *BeginRootRotation) GetCa() *CertificateAuthority {
+	if x != nil {
+		return x.Ca
+	}
+	return nil
+}
+
+func (x *BeginRootRotation) GetTokens() []*JoinToken {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
 type SetRaftID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1179,7 +1272,7 @@ type SetRaftID struct {
 
 func (x *SetRaftID) Reset() {
 	*x = SetRaftID{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1284,7 @@ func (x *SetRaftID) String() string {
 func (*SetRaftID) ProtoMessage() {}
 
 func (x *SetRaftID) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1297,7 @@ func (x *SetRaftID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRaftID.ProtoReflect.Descriptor instead.
 func (*SetRaftID) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SetRaftID) GetNode() string {
@@ -1231,7 +1324,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1336,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1349,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1287,7 +1380,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1392,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1405,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenSession) GetNode() string {
@@ -1354,7 +1447,7 @@ type CloseSession struct {
 
 func (x *CloseSession) Reset() {
 	*x = CloseSession{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1459,7 @@ func (x *CloseSession) String() string {
 func (*CloseSession) ProtoMessage() {}
 
 func (x *CloseSession) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1472,7 @@ func (x *CloseSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSession.ProtoReflect.Descriptor instead.
 func (*CloseSession) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CloseSession) GetNode() string {
@@ -1415,7 +1508,7 @@ type ReportPorts struct {
 
 func (x *ReportPorts) Reset() {
 	*x = ReportPorts{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1520,7 @@ func (x *ReportPorts) String() string {
 func (*ReportPorts) ProtoMessage() {}
 
 func (x *ReportPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1533,7 @@ func (x *ReportPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPorts.ProtoReflect.Descriptor instead.
 func (*ReportPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportPorts) GetNode() string {
@@ -1481,7 +1574,7 @@ type MarkNodeDown struct {
 
 func (x *MarkNodeDown) Reset() {
 	*x = MarkNodeDown{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1586,7 @@ func (x *MarkNodeDown) String() string {
 func (*MarkNodeDown) ProtoMessage() {}
 
 func (x *MarkNodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1599,7 @@ func (x *MarkNodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNodeDown.ProtoReflect.Descriptor instead.
 func (*MarkNodeDown) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MarkNodeDown) GetNode() string {
@@ -1533,7 +1626,7 @@ type AllocateNodeIngress struct {
 
 func (x *AllocateNodeIngress) Reset() {
 	*x = AllocateNodeIngress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1638,7 @@ func (x *AllocateNodeIngress) String() string {
 func (*AllocateNodeIngress) ProtoMessage() {}
 
 func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1651,7 @@ func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNodeIngress.ProtoReflect.Descriptor instead.
 func (*AllocateNodeIngress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AllocateNodeIngress) GetNode() string {
@@ -1586,7 +1679,7 @@ type Acknowledge struct {
 
 func (x *Acknowledge) Reset() {
 	*x = Acknowledge{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1691,7 @@ func (x *Acknowledge) String() string {
 func (*Acknowledge) ProtoMessage() {}
 
 func (x *Acknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1704,7 @@ func (x *Acknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledge.ProtoReflect.Descriptor instead.
 func (*Acknowledge) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Acknowledge) GetNode() string {
@@ -1646,7 +1739,7 @@ type AllocateNetwork struct {
 
 func (x *AllocateNetwork) Reset() {
 	*x = AllocateNetwork{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1751,7 @@ func (x *AllocateNetwork) String() string {
 func (*AllocateNetwork) ProtoMessage() {}
 
 func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1764,7 @@ func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNetwork.ProtoReflect.Descriptor instead.
 func (*AllocateNetwork) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AllocateNetwork) GetId() string {
@@ -1707,7 +1800,7 @@ type UpdateService struct {
 
 func (x *UpdateService) Reset() {
 	*x = UpdateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1812,7 @@ func (x *UpdateService) String() string {
 func (*UpdateService) ProtoMessage() {}
 
 func (x *UpdateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1825,7 @@ func (x *UpdateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateService.ProtoReflect.Descriptor instead.
 func (*UpdateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UpdateService) GetId() string {
@@ -1767,7 +1860,7 @@ type RollbackService struct {
 
 func (x *RollbackService) Reset() {
 	*x = RollbackService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1872,7 @@ func (x *RollbackService) String() string {
 func (*RollbackService) ProtoMessage() {}
 
 func (x *RollbackService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +1885,7 @@ func (x *RollbackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackService.ProtoReflect.Descriptor instead.
 func (*RollbackService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RollbackService) GetId() string {
@@ -1822,7 +1915,7 @@ type AllocateService struct {
 
 func (x *AllocateService) Reset() {
 	*x = AllocateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1834,7 +1927,7 @@ func (x *AllocateService) String() string {
 func (*AllocateService) ProtoMessage() {}
 
 func (x *AllocateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1847,7 +1940,7 @@ func (x *AllocateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateService.ProtoReflect.Descriptor instead.
 func (*AllocateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AllocateService) GetId() string {
@@ -1890,7 +1983,7 @@ type SetUpdateStatus struct {
 
 func (x *SetUpdateStatus) Reset() {
 	*x = SetUpdateStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +1995,7 @@ func (x *SetUpdateStatus) String() string {
 func (*SetUpdateStatus) ProtoMessage() {}
 
 func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2008,7 @@ func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUpdateStatus.ProtoReflect.Descriptor instead.
 func (*SetUpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetUpdateStatus) GetId() string {
@@ -1949,7 +2042,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2054,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2067,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -2001,7 +2094,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2013,7 +2106,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2026,7 +2119,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -2055,7 +2148,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2067,7 +2160,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2080,7 +2173,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -2116,7 +2209,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2221,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2234,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -2182,7 +2275,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2194,7 +2287,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2207,7 +2300,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -2243,7 +2336,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2348,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2361,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -2333,7 +2426,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2438,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2451,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -2393,7 +2486,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2498,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2511,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -2451,7 +2544,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2556,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2569,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -2516,7 +2609,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +2621,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +2634,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -2609,7 +2702,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2714,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2727,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -2829,7 +2922,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2841,7 +2934,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2854,7 +2947,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -2900,7 +2993,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +3005,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +3018,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -2968,7 +3061,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2980,7 +3073,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2993,7 +3086,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -3029,7 +3122,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3041,7 +3134,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3054,7 +3147,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -3080,7 +3173,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xd0\x15\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xdc\x16\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -3135,7 +3228,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x10drain_attachment\x18> \x01(\v2\x1c.swarmnet.v1.DrainAttachmentH\x00R\x0fdrainAttachment\x12J\n" +
 	"\x11create_admin_cert\x18n \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\x0fcreateAdminCert\x124\n" +
 	"\x12revoke_admin_certs\x18o \x01(\tB\x04\x90\xb5\x18\x03H\x00R\x10revokeAdminCerts\x12:\n" +
-	"\x15revoke_unlisted_certs\x18p \x01(\bB\x04\x90\xb5\x18\x03H\x00R\x13revokeUnlistedCertsB\t\n" +
+	"\x15revoke_unlisted_certs\x18p \x01(\bB\x04\x90\xb5\x18\x03H\x00R\x13revokeUnlistedCerts\x12V\n" +
+	"\x13begin_root_rotation\x18F \x01(\v2\x1e.swarmnet.v1.BeginRootRotationB\x04\x90\xb5\x18\x03H\x00R\x11beginRootRotation\x122\n" +
+	"\x11end_root_rotation\x18G \x01(\rB\x04\x90\xb5\x18\x03H\x00R\x0fendRootRotationB\t\n" +
 	"\acommand\"W\n" +
 	"\rUpdateCluster\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x18\n" +
@@ -3151,11 +3246,16 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\"D\n" +
 	"\vSetNodeRole\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
-	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\"\\\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\"\x81\x01\n" +
 	"\vSetNodeCert\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x16\n" +
-	"\x06serial\x18\x03 \x01(\tR\x06serial\"8\n" +
+	"\x06serial\x18\x03 \x01(\tR\x06serial\x12#\n" +
+	"\n" +
+	"root_stage\x18\x04 \x01(\rB\x04\x90\xb5\x18\x03R\trootStage\"v\n" +
+	"\x11BeginRootRotation\x121\n" +
+	"\x02ca\x18\x01 \x01(\v2!.swarmnet.v1.CertificateAuthorityR\x02ca\x12.\n" +
+	"\x06tokens\x18\x02 \x03(\v2\x16.swarmnet.v1.JoinTokenR\x06tokens\"8\n" +
 	"\tSetRaftID\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\"2\n" +
@@ -3303,7 +3403,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -3313,137 +3413,142 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*UpdateNode)(nil),            // 5: swarmnet.v1.UpdateNode
 	(*SetNodeRole)(nil),           // 6: swarmnet.v1.SetNodeRole
 	(*SetNodeCert)(nil),           // 7: swarmnet.v1.SetNodeCert
-	(*SetRaftID)(nil),             // 8: swarmnet.v1.SetRaftID
-	(*RemoveNode)(nil),            // 9: swarmnet.v1.RemoveNode
-	(*OpenSession)(nil),           // 10: swarmnet.v1.OpenSession
-	(*CloseSession)(nil),          // 11: swarmnet.v1.CloseSession
-	(*ReportPorts)(nil),           // 12: swarmnet.v1.ReportPorts
-	(*MarkNodeDown)(nil),          // 13: swarmnet.v1.MarkNodeDown
-	(*AllocateNodeIngress)(nil),   // 14: swarmnet.v1.AllocateNodeIngress
-	(*Acknowledge)(nil),           // 15: swarmnet.v1.Acknowledge
-	(*AllocateNetwork)(nil),       // 16: swarmnet.v1.AllocateNetwork
-	(*UpdateService)(nil),         // 17: swarmnet.v1.UpdateService
-	(*RollbackService)(nil),       // 18: swarmnet.v1.RollbackService
-	(*AllocateService)(nil),       // 19: swarmnet.v1.AllocateService
-	(*SetUpdateStatus)(nil),       // 20: swarmnet.v1.SetUpdateStatus
-	(*AllocateTask)(nil),          // 21: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 22: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 23: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 24: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 25: swarmnet.v1.SetTaskMessage
-	(*CreateAttachment)(nil),      // 26: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 27: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 28: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 29: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 30: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 31: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 32: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 33: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 34: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 35: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 36: google.protobuf.Timestamp
-	(*Origin)(nil),                // 37: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 38: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 39: swarmnet.v1.ClusterSpec
-	(*Node)(nil),                  // 40: swarmnet.v1.Node
-	(*Network)(nil),               // 41: swarmnet.v1.Network
-	(*Service)(nil),               // 42: swarmnet.v1.Service
-	(*Task)(nil),                  // 43: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 44: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 45: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 46: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 47: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 48: swarmnet.v1.Role
-	(*NodeDescription)(nil),       // 49: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 50: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 51: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 52: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 53: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 54: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 55: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 56: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 57: swarmnet.v1.UpdateStatus
-	(*Endpoint)(nil),              // 58: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 59: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 60: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 61: swarmnet.v1.NetworkAttachment
+	(*BeginRootRotation)(nil),     // 8: swarmnet.v1.BeginRootRotation
+	(*SetRaftID)(nil),             // 9: swarmnet.v1.SetRaftID
+	(*RemoveNode)(nil),            // 10: swarmnet.v1.RemoveNode
+	(*OpenSession)(nil),           // 11: swarmnet.v1.OpenSession
+	(*CloseSession)(nil),          // 12: swarmnet.v1.CloseSession
+	(*ReportPorts)(nil),           // 13: swarmnet.v1.ReportPorts
+	(*MarkNodeDown)(nil),          // 14: swarmnet.v1.MarkNodeDown
+	(*AllocateNodeIngress)(nil),   // 15: swarmnet.v1.AllocateNodeIngress
+	(*Acknowledge)(nil),           // 16: swarmnet.v1.Acknowledge
+	(*AllocateNetwork)(nil),       // 17: swarmnet.v1.AllocateNetwork
+	(*UpdateService)(nil),         // 18: swarmnet.v1.UpdateService
+	(*RollbackService)(nil),       // 19: swarmnet.v1.RollbackService
+	(*AllocateService)(nil),       // 20: swarmnet.v1.AllocateService
+	(*SetUpdateStatus)(nil),       // 21: swarmnet.v1.SetUpdateStatus
+	(*AllocateTask)(nil),          // 22: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 23: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 24: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 25: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 26: swarmnet.v1.SetTaskMessage
+	(*CreateAttachment)(nil),      // 27: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 28: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 29: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 30: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 31: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 32: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 33: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 34: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 35: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 36: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
+	(*Origin)(nil),                // 38: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 39: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 40: swarmnet.v1.ClusterSpec
+	(*Node)(nil),                  // 41: swarmnet.v1.Node
+	(*Network)(nil),               // 42: swarmnet.v1.Network
+	(*Service)(nil),               // 43: swarmnet.v1.Service
+	(*Task)(nil),                  // 44: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 45: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 46: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 47: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 48: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 49: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 50: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 51: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 52: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 53: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 54: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 55: swarmnet.v1.Subnet
+	(*ServiceSpec)(nil),           // 56: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 57: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 58: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 59: swarmnet.v1.UpdateStatus
+	(*Endpoint)(nil),              // 60: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 61: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 62: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 63: swarmnet.v1.NetworkAttachment
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	36, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	37, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	37, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	38, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	39, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	38, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	39, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	40, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	4,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
 	2,  // 7: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	40, // 8: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	41, // 8: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	5,  // 9: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	6,  // 10: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	7,  // 11: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
-	8,  // 12: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
-	9,  // 13: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
-	10, // 14: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
-	11, // 15: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
-	13, // 16: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
-	14, // 17: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
-	15, // 18: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
-	12, // 19: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
-	41, // 20: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
-	16, // 21: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	42, // 22: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
-	17, // 23: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	18, // 24: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	19, // 25: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	20, // 26: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	43, // 27: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	21, // 28: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	22, // 29: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	23, // 30: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	24, // 31: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	25, // 32: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	26, // 33: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	27, // 34: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	28, // 35: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	44, // 36: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	39, // 37: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	45, // 38: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	46, // 39: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	47, // 40: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	48, // 41: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	48, // 42: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	49, // 43: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	50, // 44: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	51, // 45: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	36, // 46: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	52, // 47: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	53, // 48: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	54, // 49: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	55, // 50: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	56, // 51: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	57, // 52: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	58, // 53: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	59, // 54: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	60, // 55: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	61, // 56: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	30, // 57: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	32, // 58: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	38, // 59: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	40, // 60: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	41, // 61: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	42, // 62: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	43, // 63: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	58, // 64: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	33, // 65: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	34, // 66: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	35, // 67: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	44, // 68: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	29, // 69: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	9,  // 12: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
+	10, // 13: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
+	11, // 14: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
+	12, // 15: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
+	14, // 16: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
+	15, // 17: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
+	16, // 18: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
+	13, // 19: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
+	42, // 20: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	17, // 21: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
+	43, // 22: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	18, // 23: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
+	19, // 24: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	20, // 25: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	21, // 26: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	44, // 27: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	22, // 28: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	23, // 29: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	24, // 30: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	25, // 31: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	26, // 32: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	27, // 33: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	28, // 34: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	29, // 35: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	45, // 36: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	8,  // 37: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	40, // 38: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	46, // 39: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	47, // 40: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	48, // 41: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	49, // 42: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	49, // 43: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	50, // 44: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	46, // 45: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	51, // 46: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	52, // 47: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	53, // 48: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	37, // 49: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	54, // 50: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	55, // 51: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	56, // 52: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	57, // 53: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	58, // 54: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	59, // 55: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	60, // 56: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	61, // 57: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	62, // 58: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	63, // 59: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	31, // 60: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	33, // 61: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	39, // 62: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	41, // 63: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	42, // 64: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	43, // 65: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	44, // 66: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	60, // 67: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	34, // 68: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	35, // 69: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	36, // 70: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	45, // 71: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	30, // 72: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -3499,8 +3604,10 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_CreateAdminCert)(nil),
 		(*Command_RevokeAdminCerts)(nil),
 		(*Command_RevokeUnlistedCerts)(nil),
+		(*Command_BeginRootRotation)(nil),
+		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[31].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[32].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -3519,7 +3626,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

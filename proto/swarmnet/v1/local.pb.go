@@ -351,7 +351,11 @@ type InitRequest struct {
 	// Whether the node gets tasks.
 	Availability Availability `protobuf:"varint,4,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
 	// Turn autolock on. The response has the unlock key.
-	Autolock      bool `protobuf:"varint,5,opt,name=autolock,proto3" json:"autolock,omitempty"`
+	Autolock bool `protobuf:"varint,5,opt,name=autolock,proto3" json:"autolock,omitempty"`
+	// Certificate of an external root or intermediate, with those of its issuers, PEM. Empty: a new root is made.
+	CaCert []byte `protobuf:"bytes,10,opt,name=ca_cert,json=caCert,proto3" json:"ca_cert,omitempty"`
+	// Private key of ca_cert, PEM.
+	CaKey         []byte `protobuf:"bytes,11,opt,name=ca_key,json=caKey,proto3" json:"ca_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +423,20 @@ func (x *InitRequest) GetAutolock() bool {
 		return x.Autolock
 	}
 	return false
+}
+
+func (x *InitRequest) GetCaCert() []byte {
+	if x != nil {
+		return x.CaCert
+	}
+	return nil
+}
+
+func (x *InitRequest) GetCaKey() []byte {
+	if x != nil {
+		return x.CaKey
+	}
+	return nil
 }
 
 type InitResponse struct {
@@ -2885,14 +2903,17 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x14\n" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\"\xde\x01\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\"\x8e\x02\n" +
 	"\vInitRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x1f\n" +
 	"\vlisten_addr\x18\x02 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
 	"\x0eadvertise_addr\x18\x03 \x01(\tR\radvertiseAddr\x12=\n" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12\x1a\n" +
-	"\bautolock\x18\x05 \x01(\bR\bautolock\"\xb5\x01\n" +
+	"\bautolock\x18\x05 \x01(\bR\bautolock\x12\x17\n" +
+	"\aca_cert\x18\n" +
+	" \x01(\fR\x06caCert\x12\x15\n" +
+	"\x06ca_key\x18\v \x01(\fR\x05caKey\"\xb5\x01\n" +
 	"\fInitResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fworker_token\x18\x02 \x01(\tR\vworkerToken\x12#\n" +

@@ -1608,7 +1608,9 @@ type Node struct {
 	// Parts of the desired state that the node fails to apply.
 	Failures []*PartFailure `protobuf:"bytes,14,rep,name=failures,proto3" json:"failures,omitempty"`
 	// Revision in which spec was last changed. 0: it is not known.
-	SpecUpdated   uint64 `protobuf:"varint,15,opt,name=spec_updated,json=specUpdated,proto3" json:"spec_updated,omitempty"`
+	SpecUpdated uint64 `protobuf:"varint,15,opt,name=spec_updated,json=specUpdated,proto3" json:"spec_updated,omitempty"`
+	// CertificateAuthority.stage that the node has stored.
+	RootStage     uint32 `protobuf:"varint,20,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1744,6 +1746,13 @@ func (x *Node) GetFailures() []*PartFailure {
 func (x *Node) GetSpecUpdated() uint64 {
 	if x != nil {
 		return x.SpecUpdated
+	}
+	return 0
+}
+
+func (x *Node) GetRootStage() uint32 {
+	if x != nil {
+		return x.RootStage
 	}
 	return 0
 }
@@ -5153,12 +5162,17 @@ func (x *GossipKey) GetKey() []byte {
 // CertificateAuthority is the certificate authority of a cluster.
 type CertificateAuthority struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Root certificate, PEM.
+	// Root certificate, PEM. If it is an external intermediate, the certificates of its issuers may follow.
 	RootCert []byte `protobuf:"bytes,1,opt,name=root_cert,json=rootCert,proto3" json:"root_cert,omitempty"`
 	// Private key, PEM. Only managers have it.
 	RootKey []byte `protobuf:"bytes,2,opt,name=root_key,json=rootKey,proto3" json:"root_key,omitempty"`
 	// Digest of the root certificate, as in join tokens.
-	Digest        string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Number that increases at the beginning and at the end of each rotation. While it is odd, the last of the former
+	// roots is still valid.
+	Stage uint32 `protobuf:"varint,4,opt,name=stage,proto3" json:"stage,omitempty"`
+	// Roots that were replaced, oldest first.
+	Former        []*FormerRoot `protobuf:"bytes,5,rep,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5214,6 +5228,75 @@ func (x *CertificateAuthority) GetDigest() string {
 	return ""
 }
 
+func (x *CertificateAuthority) GetStage() uint32 {
+	if x != nil {
+		return x.Stage
+	}
+	return 0
+}
+
+func (x *CertificateAuthority) GetFormer() []*FormerRoot {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
+// FormerRoot is a root certificate that a rotation has replaced.
+type FormerRoot struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The certificate, DER.
+	Cert []byte `protobuf:"bytes,1,opt,name=cert,proto3" json:"cert,omitempty"`
+	// Certificate for the key of the next root, signed by this one, DER.
+	Cross         []byte `protobuf:"bytes,2,opt,name=cross,proto3" json:"cross,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerRoot) Reset() {
+	*x = FormerRoot{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerRoot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerRoot) ProtoMessage() {}
+
+func (x *FormerRoot) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
+func (*FormerRoot) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *FormerRoot) GetCert() []byte {
+	if x != nil {
+		return x.Cert
+	}
+	return nil
+}
+
+func (x *FormerRoot) GetCross() []byte {
+	if x != nil {
+		return x.Cross
+	}
+	return nil
+}
+
 // Cluster describes the cluster itself. Control returns it without tokens, gossip_keys and ca.root_key.
 type Cluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5248,7 +5331,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5260,7 +5343,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5273,7 +5356,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Cluster) GetId() string {
@@ -5375,7 +5458,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5387,7 +5470,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5400,7 +5483,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Origin) GetFrom() string {
@@ -5449,13 +5532,15 @@ type ClusterView struct {
 	Encryption *Encryption `protobuf:"bytes,10,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// Subnets of all encrypted networks. Hosts forward no packets with their addresses.
 	EncryptedSubnets []*Prefix `protobuf:"bytes,11,rep,name=encrypted_subnets,json=encryptedSubnets,proto3" json:"encrypted_subnets,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// CertificateAuthority.stage.
+	RootStage     uint32 `protobuf:"varint,20,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5467,7 +5552,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5480,7 +5565,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ClusterView) GetId() string {
@@ -5560,6 +5645,13 @@ func (x *ClusterView) GetEncryptedSubnets() []*Prefix {
 	return nil
 }
 
+func (x *ClusterView) GetRootStage() uint32 {
+	if x != nil {
+		return x.RootStage
+	}
+	return 0
+}
+
 // SandboxSpec has the user's settings of a sandbox.
 type SandboxSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5585,7 +5677,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5597,7 +5689,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5610,7 +5702,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -5705,7 +5797,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5717,7 +5809,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5730,7 +5822,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Sandbox) GetId() string {
@@ -5839,7 +5931,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5851,7 +5943,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5864,7 +5956,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -5909,7 +6001,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5921,7 +6013,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5934,7 +6026,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Claim) GetOwner() string {
@@ -5997,7 +6089,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6009,7 +6101,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6022,7 +6114,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -6068,7 +6160,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6172,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6185,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Difference) GetPart() string {
@@ -6134,7 +6226,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6146,7 +6238,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6159,7 +6251,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -6243,7 +6335,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
-	"\amanager\x18\x04 \x01(\tR\amanager\"\xd3\x04\n" +
+	"\amanager\x18\x04 \x01(\tR\amanager\"\xf8\x04\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12)\n" +
@@ -6261,7 +6353,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\aapplied\x18\f \x01(\x04R\aapplied\x125\n" +
 	"\bdegraded\x18\r \x03(\v2\x19.swarmnet.v1.DegradedPortR\bdegraded\x12>\n" +
 	"\bfailures\x18\x0e \x03(\v2\x18.swarmnet.v1.PartFailureB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\bfailures\x12+\n" +
-	"\fspec_updated\x18\x0f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"3\n" +
+	"\fspec_updated\x18\x0f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12#\n" +
+	"\n" +
+	"root_stage\x18\x14 \x01(\rB\x04\x90\xb5\x18\x03R\trootStage\"3\n" +
 	"\vPartFailure\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\tR\x04part\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\"\x8a\x01\n" +
@@ -6569,11 +6663,17 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06secret\x18\x03 \x01(\tR\x06secret\"-\n" +
 	"\tGossipKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\fR\x03key\"f\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\"\xb9\x01\n" +
 	"\x14CertificateAuthority\x12\x1b\n" +
 	"\troot_cert\x18\x01 \x01(\fR\brootCert\x12\x19\n" +
 	"\broot_key\x18\x02 \x01(\fR\arootKey\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\tR\x06digest\"\x81\x04\n" +
+	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x1a\n" +
+	"\x05stage\x18\x04 \x01(\rB\x04\x90\xb5\x18\x03R\x05stage\x125\n" +
+	"\x06former\x18\x05 \x03(\v2\x17.swarmnet.v1.FormerRootB\x04\x90\xb5\x18\x03R\x06former\"6\n" +
+	"\n" +
+	"FormerRoot\x12\x12\n" +
+	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x14\n" +
+	"\x05cross\x18\x02 \x01(\fR\x05cross\"\x81\x04\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -6592,7 +6692,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06Origin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x10\n" +
 	"\x03via\x18\x02 \x01(\tR\x03via\x12\x12\n" +
-	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xdf\x03\n" +
+	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xfe\x03\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -6610,7 +6710,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"encryption\x18\n" +
 	" \x01(\v2\x17.swarmnet.v1.EncryptionR\n" +
 	"encryption\x12@\n" +
-	"\x11encrypted_subnets\x18\v \x03(\v2\x13.swarmnet.v1.PrefixR\x10encryptedSubnets\"\xd1\x02\n" +
+	"\x11encrypted_subnets\x18\v \x03(\v2\x13.swarmnet.v1.PrefixR\x10encryptedSubnets\x12\x1d\n" +
+	"\n" +
+	"root_stage\x18\x14 \x01(\rR\trootStage\"\xd1\x02\n" +
 	"\vSandboxSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04task\x18\x02 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\x12,\n" +
@@ -6784,7 +6886,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -6848,37 +6950,38 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*JoinToken)(nil),             // 59: swarmnet.v1.JoinToken
 	(*GossipKey)(nil),             // 60: swarmnet.v1.GossipKey
 	(*CertificateAuthority)(nil),  // 61: swarmnet.v1.CertificateAuthority
-	(*Cluster)(nil),               // 62: swarmnet.v1.Cluster
-	(*Origin)(nil),                // 63: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 64: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 65: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 66: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 67: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 68: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 69: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 70: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 71: swarmnet.v1.Encryption
-	nil,                           // 72: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 73: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 74: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 75: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 76: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 77: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 78: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 79: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 80: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 81: google.protobuf.Duration
+	(*FormerRoot)(nil),            // 62: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 63: swarmnet.v1.Cluster
+	(*Origin)(nil),                // 64: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 65: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 66: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 67: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 68: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 69: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 70: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 71: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 72: swarmnet.v1.Encryption
+	nil,                           // 73: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 74: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 75: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 76: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 77: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 78: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 79: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 80: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 81: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 82: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	80,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	80,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	72,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	81,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	81,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	73,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	18,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	48,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	80,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	81,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
 	19,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	20,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
 	21,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
@@ -6890,13 +6993,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	18,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	18,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	73,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	74,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	75,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	74,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	75,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	76,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	26,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	18,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	18,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	76,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	77,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	19,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	27,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	28,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -6908,11 +7011,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	81,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	82,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	81,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	77,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	82,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	78,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	47,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	33,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -6921,8 +7024,8 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	34,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	34,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	80,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	80,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	81,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	81,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	19,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	35,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	35,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -6933,22 +7036,22 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	81,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	81,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	81,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	81,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	81,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	82,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	82,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	82,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	82,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	82,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
 	14,  // 68: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	78,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	79,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	43,  // 70: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	44,  // 71: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	41,  // 72: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	45,  // 73: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	42,  // 74: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	81,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	82,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	50,  // 76: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	51,  // 77: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	79,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	80,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	52,  // 79: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	53,  // 80: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	46,  // 81: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
@@ -6957,7 +7060,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	15,  // 84: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	54,  // 85: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	10,  // 86: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	80,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	81,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	13,  // 88: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	19,  // 89: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
 	47,  // 90: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
@@ -6965,50 +7068,51 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	32,  // 92: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	11,  // 93: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	55,  // 94: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	80,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	80,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	81,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	81,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	33,  // 97: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
 	18,  // 98: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	57,  // 99: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	81,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	81,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	81,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	81,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	71,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	82,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	82,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	82,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	82,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	72,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 105: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	19,  // 106: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	58,  // 107: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	59,  // 108: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	60,  // 109: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	61,  // 110: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	60,  // 111: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	81,  // 112: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	29,  // 113: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	71,  // 114: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	18,  // 115: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	47,  // 116: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	16,  // 117: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	33,  // 118: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	32,  // 119: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	19,  // 120: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	65,  // 121: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	30,  // 122: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	32,  // 123: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	17,  // 124: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	55,  // 125: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	80,  // 126: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	80,  // 127: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	67,  // 128: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	68,  // 129: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	32,  // 130: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	70,  // 131: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	24,  // 132: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	81,  // 133: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	62,  // 106: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	19,  // 107: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	58,  // 108: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	59,  // 109: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	60,  // 110: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	61,  // 111: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	60,  // 112: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	82,  // 113: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	29,  // 114: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	72,  // 115: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	18,  // 116: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	47,  // 117: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	16,  // 118: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	33,  // 119: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	32,  // 120: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	19,  // 121: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	66,  // 122: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	30,  // 123: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	32,  // 124: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	17,  // 125: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	55,  // 126: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	81,  // 127: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	81,  // 128: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	68,  // 129: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	69,  // 130: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	32,  // 131: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	71,  // 132: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	24,  // 133: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	82,  // 134: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	135, // [135:135] is the sub-list for method output_type
+	135, // [135:135] is the sub-list for method input_type
+	135, // [135:135] is the sub-list for extension type_name
+	135, // [135:135] is the sub-list for extension extendee
+	0,   // [0:135] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -7026,7 +7130,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      18,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

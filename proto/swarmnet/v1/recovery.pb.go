@@ -517,8 +517,10 @@ type Successor struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Cluster.epoch of the new cluster.
 	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Signature of the cluster id and the epoch with the cluster's root key (ECDSA, ASN.1).
-	Signature     []byte `protobuf:"bytes,2,opt,name=signature,proto3" json:"signature,omitempty"`
+	// Signature of the cluster id and the epoch with the cluster's root key.
+	Signature []byte `protobuf:"bytes,2,opt,name=signature,proto3" json:"signature,omitempty"`
+	// All FormerRoot.cross, for managers that have missed a rotation of the root.
+	Cross         [][]byte `protobuf:"bytes,3,rep,name=cross,proto3" json:"cross,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -563,6 +565,13 @@ func (x *Successor) GetEpoch() uint64 {
 func (x *Successor) GetSignature() []byte {
 	if x != nil {
 		return x.Signature
+	}
+	return nil
+}
+
+func (x *Successor) GetCross() [][]byte {
+	if x != nil {
+		return x.Cross
 	}
 	return nil
 }
@@ -647,10 +656,11 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x1a\n" +
 	"\bmanagers\x18\x05 \x03(\tR\bmanagers\x12\x16\n" +
-	"\x06behind\x18\x06 \x01(\tR\x06behind\"?\n" +
+	"\x06behind\x18\x06 \x01(\tR\x06behind\"U\n" +
 	"\tSuccessor\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x12\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\x12\x14\n" +
+	"\x05cross\x18\x03 \x03(\fR\x05cross\"\x12\n" +
 	"\x10AnnounceResponse2\xb8\x01\n" +
 	"\bRecovery\x12\\\n" +
 	"\x0fForceNewCluster\x12#.swarmnet.v1.ForceNewClusterRequest\x1a\x1d.swarmnet.v1.RecoveryResponse\"\x05\x8a\xb5\x18\x01\x04\x12N\n" +

@@ -1,0 +1,63 @@
+package manager
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/rpcauth"
+)
+
+// RotateRoot begins a rotation. The nodes then renew their certificates, and the planner ends it. The tokens get new
+// secrets, because the old ones were stored beside the old key.
+func (s *caServer) RotateRoot(ctx context.Context, req *pb.RotateRootRequest) (*pb.RotateRootResponse, error) {
+	if err := s.m.Linearize(ctx); err != nil {
+		return nil, s.m.rpcError(err)
+	}
+	cluster, ok := s.m.View().Cluster()
+	if !ok {
+		return nil, errStarting
+	}
+	next, err := ca.Rotate(cluster, req.GetCaCert(), req.GetCaKey(), time.Now())
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	own, err := ca.ReissueCaller(ctx, next)
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "cannot sign the caller's certificate with the new root: %v", err)
+	}
+	results, err := s.m.Propose(ctx, rpcauth.Peer(ctx).Actor(), state.BeginRootRotation{
+		CA:     next,
+		Tokens: []swarmnet.JoinToken{ca.NewJoinToken(swarmnet.RoleWorker), ca.NewJoinToken(swarmnet.RoleManager)},
+	})
+	if err != nil {
+		return nil, s.m.rpcError(err)
+	}
+	if err := controlapi.Rejection(results[0]); err != nil {
+		return nil, err
+	}
+	return &pb.RotateRootResponse{Root: next.RootCert, EndStage: next.Stage + 1, AdminCert: own}, nil
+}
+
+// closeRetired closes the connections that depend on a root when this node stops trusting it. Those of members stay
+// open, because the state knows their keys and roles.
+func (m *Manager) closeRetired(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.cfg.Identity.Changed():
+		}
+		m.cfg.Identity.CloseRetired(func(p ca.Peer) bool {
+			_, member := members{m}.kind(p)
+			return p.IsNode() && member
+		})
+	}
+}
