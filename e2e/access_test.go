@@ -89,14 +89,14 @@ func TestE2EAuditLogOutlastsFullDiskAndLogrotate(t *testing.T) {
 	c.must("n1", "network", "create", "first")
 	c.awaitOutput("n1", "cat "+log, "first")
 	c.bash("n1", `cat /dev/zero >/run/log/filler || true
-for i in $(seq 8); do swarmnet network rm $(printf 'x%.0s' $(seq 500)) || true; done
+for i in $(seq 30); do swarmnet network create first || true; done # more than the last block takes
 swarmnet network create second`)
 	c.awaitOutput("n1", "swarmnet doctor -q", "audit-log.*no space left")
 	c.awaitHTTP("n1", "http://127.0.0.1:9747/metrics", "swarmnet_audit_log_failing 1")
 	c.bash("n1", "rm /run/log/filler")
 	c.awaitOutput("n1", "cat "+log, "second")
-	if text := c.bash("n1", "cat "+log); len(lines[map[string]any](t, text)) != 10 {
-		t.Errorf("want 10 records:\n%s", text)
+	if text := c.bash("n1", "cat "+log); len(lines[map[string]any](t, text)) != 32 {
+		t.Errorf("want 32 records:\n%s", text)
 	}
 
 	t.Run("logrotate", func(t *testing.T) {
