@@ -17,7 +17,7 @@ type AssignmentSet struct {
 	// Networks are those on which this node has endpoints, the ingress network, and the networks of tasks behind
 	// published ports.
 	Networks map[NetworkID]Network
-	// Services are those on one of Networks.
+	// Services are those on one of Networks, and those of Tasks that have a policy.
 	Services map[ServiceID]Service
 	// Endpoints are all endpoints of Networks, on any node.
 	Endpoints map[EndpointID]PeerEndpoint

@@ -122,6 +122,9 @@ type ServiceSpec struct {
 	Ports        []PortSpec
 	Update       UpdateConfig
 	Rollback     UpdateConfig
+	// AllowFrom is the service's policy. If it is not empty, the tasks accept only these sources and each other. See
+	// ParseSource.
+	AllowFrom []string
 }
 
 // DefaultServiceSpec returns the default settings of a service.

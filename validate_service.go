@@ -45,7 +45,7 @@ func (s ServiceSpec) Validate() error {
 			}
 		}
 	}
-	if err := s.validatePorts(); err != nil {
+	if err := cmp.Or(s.validatePorts(), s.validatePolicy()); err != nil {
 		return err
 	}
 	if s.Mode == External {

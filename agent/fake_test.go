@@ -33,6 +33,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testwait"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/pathmtu"
+	"github.com/swarmnet/swarmnet/policy"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -371,3 +372,5 @@ func (f fakeBalancer) Spared() []ingress.PortKey { return nil }
 func (f fakeSandboxes) Leftovers() []driver.Leftover { return nil }
 
 func (f fakeBalancer) Refuse(context.Context, string, ingress.Gone) error { return nil }
+
+func (f fakeSandboxes) Filter(context.Context, string, *policy.Filter) error { return nil }

@@ -47,7 +47,7 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 	return parts{
 		fabric:    kernelFabric{fabric, keeper, cfg.VTEP, cfg.Logger},
 		balancer:  newBalancer(cfg, kernel.Config{FabricNS: fabric.Path(), Dirty: dirty.mesh.Take, Clocks: clocks, Logger: cfg.Logger}),
-		sandboxes: kernelSandboxes{boxes, cni.New(cni.Config{Dir: cfg.CNIDir, Logger: cfg.Logger}), cfg.Logger},
+		sandboxes: kernelSandboxes{boxes, cni.New(cni.Config{Dir: cfg.CNIDir, Logger: cfg.Logger}), cfg.Logger, clocks},
 		gossip:    gossip,
 		resolver:  newResolver(cfg, boxes.Path),
 		watcher:   watch,

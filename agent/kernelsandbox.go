@@ -13,13 +13,18 @@ import (
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/driver/cni"
+	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/policy"
+	pkernel "github.com/swarmnet/swarmnet/policy/kernel"
 )
 
 // kernelSandboxes are the sandboxes of package agent/sandbox, together with their interfaces from CNI plugins.
 type kernelSandboxes struct {
 	*sandbox.Sandboxes
-	cni *cni.Driver
-	log *slog.Logger
+	cni    *cni.Driver
+	log    *slog.Logger
+	clocks *nft.Clocks
 }
 
 func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error) {
@@ -60,12 +65,25 @@ func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swa
 	return given, err
 }
 
+// Filter implements sandboxes.
+func (s kernelSandboxes) Filter(ctx context.Context, name string, f *policy.Filter) error {
+	return pkernel.Apply(ctx, s.clocks, s.Path(name), f)
+}
+
 // Delete deletes a sandbox even if a plugin fails. Prune then retries the plugin.
 func (s kernelSandboxes) Delete(ctx context.Context, name string) error {
 	if err := s.cni.Detach(ctx, name); err != nil {
 		s.log.Warn("CNI plugins cannot take a sandbox off their network, trying again", "sandbox", swarmnet.ShortID(name), "err", err)
 	}
-	return s.Sandboxes.Delete(ctx, name)
+	ns, err := netns.Open(s.Path(name))
+	if err != nil {
+		return s.Sandboxes.Delete(ctx, name)
+	}
+	defer ns.Close()
+	if err := s.Sandboxes.Delete(ctx, name); err != nil {
+		return err
+	}
+	return pkernel.Apply(ctx, s.clocks, ns.Path(), nil) // an adopted namespace outlives its sandbox
 }
 
 // PruneAttachments removes the attachments of plugins for sandboxes that are not kept.

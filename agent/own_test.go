@@ -97,14 +97,14 @@ func (w *alone) end(name string, code int) {
 	})
 }
 
-func policy(c swarmnet.RestartCondition) (spec swarmnet.SandboxSpec) {
+func restarting(c swarmnet.RestartCondition) (spec swarmnet.SandboxSpec) {
 	spec.Task.Restart = swarmnet.RestartPolicy{Condition: c, Delay: time.Millisecond}
 	return spec
 }
 
 func TestLifeOfASandbox(t *testing.T) {
 	w := startAlone(t)
-	w.run("web", policy(swarmnet.RestartNone))
+	w.run("web", restarting(swarmnet.RestartNone))
 	w.until("web", swarmnet.SandboxRunning)
 	w.step(func(s local.State) (local.State, local.Sandbox, error) { return s.Stop("web", "", -1) })
 	w.until("web", swarmnet.SandboxExited)
@@ -121,7 +121,7 @@ func TestLifeOfASandbox(t *testing.T) {
 
 func TestSandboxIsStartedAgain(t *testing.T) {
 	w := startAlone(t)
-	w.run("web", policy(swarmnet.RestartOnFailure))
+	w.run("web", restarting(swarmnet.RestartOnFailure))
 	w.until("web", swarmnet.SandboxRunning)
 	w.end("web", 1)
 	testwait.Until(t, "it runs again", func() bool {
@@ -137,8 +137,8 @@ func TestSandboxIsStartedAgain(t *testing.T) {
 
 func TestSandboxesAndTheAgent(t *testing.T) {
 	w := startAlone(t)
-	w.run("stays", policy(swarmnet.RestartAny))
-	w.run("once", policy(swarmnet.RestartNone))
+	w.run("stays", restarting(swarmnet.RestartAny))
+	w.run("once", restarting(swarmnet.RestartNone))
 	w.until("stays", swarmnet.SandboxRunning)
 	w.until("once", swarmnet.SandboxRunning)
 	before := w.h.did()
@@ -164,9 +164,9 @@ func TestSandboxesAndTheAgent(t *testing.T) {
 
 func TestStackOutlivesItsOwner(t *testing.T) {
 	w := startAlone(t)
-	w.run("owner", policy(swarmnet.RestartNone))
+	w.run("owner", restarting(swarmnet.RestartNone))
 	w.until("owner", swarmnet.SandboxRunning)
-	shared := policy(swarmnet.RestartNone)
+	shared := restarting(swarmnet.RestartNone)
 	shared.Mode, shared.SharedWith = swarmnet.ModeShared, "owner"
 	w.run("tools", shared)
 	w.until("tools", swarmnet.SandboxRunning)

@@ -33,11 +33,14 @@ var scenarios = []scenario{
 	{"programming", "1,000 services of 10 tasks on one node, from nothing and a task's change at a time", programming},
 	{"still", "a pass that changes nothing, over each balancer", nothingToDo},
 	{"path", "a published port with 1,000 services applied against one with two", packetPath},
+	{"policies", "a new connection with policies for 1,000 services against one without", policyCost},
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
 }
 
 // withoutLab lists the scenarios that do not use the common lab.
-var withoutLab = []string{"encrypted", "containers", "mesh", "idle", "programming", "still", "path", "endpoints"}
+var withoutLab = []string{
+	"encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
+}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -39,18 +39,26 @@ type meshNode struct {
 func newMeshPair(s *stage, hosts [2]string) (*meshPair, error) {
 	m := &meshPair{s: s}
 	for i, host := range hosts {
-		dir := filepath.Join(s.dir, "nets-"+host)
-		if err := os.Mkdir(dir, 0o700); err != nil {
+		n, err := newMeshNode(s, host, swarmnet.NodeID("node"+strconv.Itoa(i+1)))
+		if err != nil {
 			return m, err
 		}
-		clocks := &nft.Clocks{}
-		n := &meshNode{id: swarmnet.NodeID("node" + strconv.Itoa(i+1))}
-		n.fabric = okernel.New(okernel.Config{HostNS: s.path(host), NetnsDir: dir, Clocks: clocks})
-		n.mesh = ikernel.NewMeshApplier(ikernel.Config{HostNS: s.path(host), FabricNS: n.fabric.Path(), Clocks: clocks})
-		n.boxes = sandbox.New(sandbox.Config{HostNS: s.path(host), NetnsDir: dir, FabricNS: n.fabric.Path()})
 		m.nodes[i] = n
 	}
 	return m, nil
+}
+
+func newMeshNode(s *stage, host string, id swarmnet.NodeID) (*meshNode, error) {
+	dir := filepath.Join(s.dir, "nets-"+host)
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return nil, err
+	}
+	clocks := &nft.Clocks{}
+	n := &meshNode{id: id}
+	n.fabric = okernel.New(okernel.Config{HostNS: s.path(host), NetnsDir: dir, Clocks: clocks})
+	n.mesh = ikernel.NewMeshApplier(ikernel.Config{HostNS: s.path(host), FabricNS: n.fabric.Path(), Clocks: clocks})
+	n.boxes = sandbox.New(sandbox.Config{HostNS: s.path(host), NetnsDir: dir, FabricNS: n.fabric.Path()})
+	return n, nil
 }
 
 // program applies the given number of services on both hosts. All except the first two have 10 tasks on hosts that do

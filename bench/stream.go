@@ -36,6 +36,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"know":    knowEndpoints,
 	"publish": publish,
 	"carry":   takePath,
+	"filter":  filterConnections,
 	"passes":  stayStill,
 
 	"tunnel":    handTunnel,

@@ -72,6 +72,10 @@ func (a *app) completeFlags(cmd *cobra.Command) {
 			a.mustCompleteFlag(cmd, f.Name, completeKeys(flagBegins[f.Name]...))
 		case flagValues[name] != nil:
 			a.mustCompleteFlag(cmd, f.Name, completeValues(flagValues[name]...))
+		case f.Name == "allow-from" || f.Name == "allow-from-add":
+			a.mustCompleteFlag(cmd, f.Name, a.complete(0, serviceNames))
+		case f.Name == "allow-from-rm":
+			a.mustCompleteFlag(cmd, f.Name, a.completeAllowed)
 		case f.Name == "network" || f.Name == "network-add" || f.Name == "network-rm":
 			a.mustCompleteFlag(cmd, f.Name, a.completeServiceNetwork)
 		default:

@@ -242,11 +242,14 @@ value.
 Like docker service update, with these differences:
   - A new command goes after --.
   - --dns, --dns-search and --dns-option replace the whole list.
+  - --allow-from replaces the policy, the list of clients that the tasks accept. --allow-from-add and
+    --allow-from-rm edit it, and --allow-all removes it. No task is replaced for that.
   - An empty --health-cmd removes the health check, like docker's --no-healthcheck.
   - --constraint-rm, --host-rm, --network-rm and --publish-rm fail if the service has no such entry.`,
 		example: `  swarmnet service update --env-add LEVEL=debug web
   swarmnet service update --update-order start-first --force web
   swarmnet service update --host-add db:192.0.2.7 --host-rm db:192.0.2.6 web
+  swarmnet service update --allow-from proxy --allow-from 10.1.0.0/16 web
   swarmnet service update web -- /opt/web-2`,
 	},
 	"service rollback": {

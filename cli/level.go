@@ -19,6 +19,14 @@ func levelOf(t swarmnet.TaskSpec) uint32 {
 	return level
 }
 
+// serviceLevel is levelOf for a service.
+func serviceLevel(s swarmnet.ServiceSpec) uint32 {
+	if s.HasPolicy() {
+		return max(levelOf(s.Task), swarmnet.PolicyLevel)
+	}
+	return levelOf(s.Task)
+}
+
 // checkDaemonLevel returns an error if the node's daemon is too old for a spec.
 func checkDaemonLevel(ctx context.Context, local pb.LocalClient, t swarmnet.TaskSpec) error {
 	if levelOf(t) == 0 {

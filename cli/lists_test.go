@@ -13,7 +13,9 @@ import (
 // Every list can be printed as a table, as JSON lines, by a template with each of its fields, as ids only, and
 // without truncation. An unknown filter key gives an error that lists the valid ones.
 func TestEveryListHasItsForms(t *testing.T) {
-	s := newSession(t, someMember())
+	f := someMember()
+	f.cluster.services[0].Spec.AllowFrom = []string{"api", "10.1.0.0/16"}
+	s := newSession(t, f)
 	lists := 0
 	eachCommand(t, func(t *testing.T, cmd *cobra.Command) {
 		if cmd.Flags().Lookup("no-trunc") == nil || cmd.Name() == "logs" || cmd.Name() == "stats" || // it waits

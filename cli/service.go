@@ -18,7 +18,7 @@ import (
 func (a *app) serviceCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "service", Short: "Manage services"})
 	cmd.AddCommand(a.serviceCreateCmd(), a.serviceLsCmd(), a.serviceInspectCmd(), a.servicePsCmd(), a.serviceScaleCmd(), a.serviceUpdateCmd(),
-		a.serviceRollbackCmd(), a.serviceRmCmd(), a.serviceLogsCmd())
+		a.serviceRollbackCmd(), a.serviceRmCmd(), a.serviceLogsCmd(), a.servicePoliciesCmd())
 	return cmd
 }
 
@@ -46,7 +46,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := checkClusterLevel(cmd.Context(), control, levelOf(spec.Task)); err != nil {
+			if err := checkClusterLevel(cmd.Context(), control, serviceLevel(spec)); err != nil {
 				return err
 			}
 			if !cmd.Flags().Changed("name") {
@@ -66,6 +66,9 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
 			a.noteServiceNetworks(cmd.Context(), spec)
+			if !w.quiet {
+				a.notePolicy(cmd.Context(), m.GetSpec())
+			}
 			return a.wait(cmd.Context(), w, m)
 		}}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
@@ -157,11 +160,11 @@ func (a *app) changeService(ctx context.Context, ref string, change func(*swarmn
 	if err != nil {
 		return nil, err
 	}
-	was, wasLevel := wire.ServiceSpecToProto(s.Spec), levelOf(s.Spec.Task)
+	was, wasLevel := wire.ServiceSpecToProto(s.Spec), serviceLevel(s.Spec)
 	if err := change(&s.Spec); err != nil {
 		return nil, err
 	}
-	if level := levelOf(s.Spec.Task); level > wasLevel {
+	if level := serviceLevel(s.Spec); level > wasLevel || s.Spec.HasPolicy() {
 		if err := checkClusterLevel(ctx, control, level); err != nil {
 			return nil, err
 		}
@@ -261,6 +264,9 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		moved := slices.ContainsFunc([]string{"publish-add", "network-add", "network-rm"}, cmd.Flags().Changed)
 		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && moved && !w.quiet {
 			a.noteServiceNetworks(cmd.Context(), spec)
+		}
+		if (moved || f.policy.given()) && !w.quiet {
+			a.notePolicy(cmd.Context(), m.GetSpec())
 		}
 		return a.wait(cmd.Context(), w, m)
 	}}

@@ -13,7 +13,7 @@ import (
 
 // externalFlags are the flags of service create and update that apply to external services.
 var externalFlags = []string{"name", "mode", "network", "network-add", "network-rm", "publish", "publish-add", "publish-rm", "label", "label-add", "label-rm",
-	"endpoint-mode", "detach", "quiet"}
+	"endpoint-mode", "detach", "quiet", "allow-from", "allow-from-add", "allow-from-rm", "allow-all"}
 
 // checkExternal returns an error for flags that concern tasks if the service is external.
 func checkExternal(cmd *cobra.Command, s *swarmnet.ServiceSpec) (err error) {

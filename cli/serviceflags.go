@@ -24,6 +24,7 @@ type serviceFlags struct {
 	health                                                  healthFlags
 	confine                                                 confineFlags
 	image                                                   imageFlags
+	policy                                                  policyFlags
 	grace                                                   time.Duration
 	restartAttempts                                         uint32
 	restartCondition                                        string
@@ -74,6 +75,9 @@ func (f *serviceFlags) apply(cmd *cobra.Command, creating bool, s *swarmnet.Serv
 		if s.EndpointMode, err = swarmnet.ParseEndpointMode(f.endpointMode); err != nil {
 			return fmt.Errorf("--endpoint-mode: %w", err)
 		}
+	}
+	if err := f.policy.apply(s); err != nil {
+		return err
 	}
 	if s.Mode == swarmnet.External {
 		return nil
@@ -172,6 +176,7 @@ func (f *serviceFlags) addCreate(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.name, "name", "", "name of the service (default: a generated one)")
 	f.confine.addService(fl)
+	f.policy.addCreate(fl)
 	fl.StringVar(&f.mode, "mode", "replicated", "replicated, global or external")
 	fl.StringArrayVar(&f.networks, "network", nil, "network to join: NETWORK[,alias=NAME…], or host; repeatable")
 	fl.StringArrayVarP(&f.publish, "publish", "p", nil, "[PUB:]TARGET[/PROTO], or published=,target=,protocol=,mode=ingress|host,ip=; repeatable")

@@ -31,6 +31,7 @@ func (f *serviceFlags) addUpdate(cmd *cobra.Command) {
 	fl.StringArrayVar(&f.networks, "network-add", nil, "network to join: NETWORK[,alias=NAME…]; repeatable")
 	fl.StringArrayVar(&f.networkRm, "network-rm", nil, "network to leave; repeatable")
 	f.confine.addUpdate(fl)
+	f.policy.addUpdate(fl)
 	fl.BoolVar(&f.force, "force", false, "replace the tasks even if nothing has changed")
 }
 

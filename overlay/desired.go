@@ -27,6 +27,9 @@ type Desired struct {
 // HostAddr is the host's address on its link to the fabric. Sandboxes reach their own host at it, on every node.
 const HostAddr = "169.254.77.1"
 
+// HostAddr6 is the IPv6 address beside HostAddr.
+const HostAddr6 = "fd00:5377:6d00::1"
+
 // EntryMark is a bit of connection marks in the fabric. It is set if the connection arrived from the mesh of another
 // node.
 const EntryMark = 0x10000

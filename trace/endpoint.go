@@ -29,7 +29,7 @@ func (t *tracer) endpoint(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	case !t.ok("endpoint", what):
 		return false
 	}
-	return t.toNode(ep) && t.forwarding(ep, a)
+	return t.toNode(ep) && t.forwarding(ep, a) && t.policy(ep, a)
 }
 
 func (t *tracer) toNode(ep swarmnet.PeerEndpoint) bool {

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -64,6 +65,9 @@ func (t *tracer) published(at netip.Addr) {
 		t.port = p.Backends[0].Port
 	}
 	if n := t.set.Nodes[node]; node != t.set.Self && !t.toNode(swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{Node: n.ID}}) {
+		return
+	}
+	if !t.portPolicy(cmp.Or(p.Service, t.set.Tasks[p.Task].Member), node, netip.AddrPortFrom(to.Unmap(), t.port)) {
 		return
 	}
 	t.connect(to.Unmap(), t.port, "the mesh or the host's firewall drops packets: see `swarmnet doctor`")

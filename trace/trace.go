@@ -24,7 +24,7 @@ const (
 
 // Step is a step of the trace.
 type Step struct {
-	Step    string // "from", "name", "vip", "port", "endpoint", "node", "vtep", "probe"
+	Step    string // "from", "name", "vip", "port", "endpoint", "node", "vtep", "policy", "probe"
 	Verdict Verdict
 	Found   string
 	Why     string // reason, unless the verdict is ok

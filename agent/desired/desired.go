@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/policy"
 )
 
 // Local has inputs that only the node itself knows.
@@ -42,6 +43,8 @@ type Task struct {
 	// Ready means that the sandbox can be created: each network has its endpoint, addresses and VNI.
 	Ready bool
 	VIPs  ingress.VIPs
+	// Filter has the clients that the sandbox accepts. It is nil without a policy.
+	Filter *policy.Filter
 	// Gone depends on earlier states, so Compute leaves it empty. See ingress.Departures.
 	Gone  ingress.Gone
 	Stack Stack
@@ -102,6 +105,7 @@ func compute(set swarmnet.AssignmentSet, view gossip.View, local Local, vips map
 		Mesh:     ingress.ComputeMesh(set, view),
 	}
 	s.Tasks = tasksOf(set, local, s.Overlay, ingress.TaskVIPs(set, vips))
+	addFilters(set, s.Tasks)
 	return s
 }
 
@@ -133,6 +137,14 @@ func tasksOf(set swarmnet.AssignmentSet, local Local, fabric overlay.Desired, vi
 	}
 	slices.SortFunc(out, func(a, b Task) int { return cmp.Compare(a.ID, b.ID) })
 	return out
+}
+
+// addFilters sets the filters of tasks. It needs the whole set, because a policy names other services.
+func addFilters(set swarmnet.AssignmentSet, tasks []Task) {
+	filters := policy.Filters{Set: set}
+	for i, t := range tasks {
+		tasks[i].Filter = filters.For(t.In(), t.Endpoints)
+	}
 }
 
 // lookupOrder returns overlay networks first. Within each kind, the order is that of the default route: by gateway

@@ -48,6 +48,7 @@ func (p *Planner) step(to *changes.Step, local Local) bool {
 			return false
 		}
 		next.Tasks = tasksOf(is.Own, local, next.Overlay, ingress.TaskVIPs(is.Own, vips))
+		addFilters(to.Set, next.Tasks)
 	}
 	p.state, p.vips = next, vips
 	return true

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/policy"
 )
 
 // Config has the parts of a node that its runners use.
@@ -61,6 +62,8 @@ type Sandboxes interface {
 	// Ensure creates or corrects a sandbox. It returns the addresses that drivers with their own address management
 	// have assigned, by network. A retry does not help if the error is a *driver.Refusal.
 	Ensure(ctx context.Context, s desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error)
+	// Filter makes a sandbox accept only the clients of f, or all if f is nil.
+	Filter(ctx context.Context, name string, f *policy.Filter) error
 	Delete(ctx context.Context, name string) error
 	Path(name string) string
 	// There reports whether the sandbox's namespace exists under its name. intact is true if those settings are

@@ -39,7 +39,7 @@ func (r *runner) keepNetwork(ctx context.Context, want desired.Task, change uint
 		r.net.refresh()
 	}
 	loop := r.net.loop
-	revision := r.net.set(netWant{change, want.Sandbox, want.VIPs, want.Gone})
+	revision := r.net.set(netWant{change, want.Sandbox, want.VIPs, want.Gone, want.Filter})
 	r.mu.Lock()
 	r.keeper = r.net
 	r.sandboxApplied = func() (bool, error) {

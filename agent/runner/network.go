@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/reconcile"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/policy"
 )
 
 // netWant is the desired state of a sandbox's network namespace. change is another number whenever it has changed, so
@@ -22,6 +23,7 @@ type netWant struct {
 	sandbox desired.Sandbox
 	vips    ingress.VIPs
 	gone    ingress.Gone
+	filter  *policy.Filter
 }
 
 // network keeps the network namespace of a sandbox in its desired state.
@@ -37,8 +39,10 @@ type network struct {
 	stale       atomic.Bool // the sandbox or the fabric has changed since the last check
 	ensured     netWant     // the last state that was applied, at ensuredAt
 	ensuredAt   time.Time
-	quiet       bool // the last pass changed nothing
-	refusesNone bool // the sandbox is known to refuse no addresses
+	quiet       bool           // the last pass changed nothing
+	refusesNone bool           // the sandbox is known to refuse no addresses
+	filtered    *policy.Filter // the filter that the sandbox has, if filterKnown is set
+	filterKnown bool
 	appliedAt   *atomic.Int64
 
 	mu     sync.Mutex
@@ -84,6 +88,9 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 		if there, _ := sandboxes.There(w.sandbox.Name); err != nil || !there {
 			return err
 		}
+		if err := sandboxes.Filter(ctx, w.sandbox.Name, w.filter); err != nil {
+			return err
+		}
 		if err := n.cfg.Balancer.Refuse(ctx, sandboxes.Path(w.sandbox.Name), w.gone); err != nil {
 			return err
 		}
@@ -101,6 +108,14 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 		}
 		return n.cfg.Balancer.VIPs(ctx, sandboxes.Path(w.sandbox.Name), w.vips)
 	}
+	if full && w.filter != nil {
+		n.filterKnown = false
+	}
+	if there { // first, because a new interface needs the filter, and a broken one must not delay it
+		if err := n.filter(ctx, w); err != nil {
+			return err
+		}
+	}
 	if full || !reflect.DeepEqual(n.ensured.sandbox, w.sandbox) {
 		n.ensuredAt, n.quiet = time.Time{}, false
 		given, err := sandboxes.Ensure(ctx, w.sandbox)
@@ -111,6 +126,9 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 			return err
 		}
 		n.ensuredAt = time.Now()
+	}
+	if err := n.filter(ctx, w); err != nil {
+		return err
 	}
 	if err := n.refuse(ctx, w); err != nil { // first, because a new backend may have an address that had gone
 		return err
@@ -124,6 +142,17 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	}
 	n.appliedAt.Store(began.UnixNano())
 	return nil
+}
+
+// filter applies the policy, unless the sandbox is known to have it.
+func (n *network) filter(ctx context.Context, w netWant) error {
+	if n.filterKnown && n.filtered.Equal(w.filter) {
+		return nil
+	}
+	err := n.cfg.Sandboxes.Filter(ctx, w.sandbox.Name, w.filter)
+	n.filtered, n.filterKnown = w.filter, err == nil
+	n.quiet = n.quiet && err == nil
+	return err
 }
 
 // refuse applies the addresses that have gone. Usually there are none, and the kernel is not asked.

@@ -76,7 +76,7 @@ func (r *runner) update(a Assignment, look bool) {
 	r.mu.Lock()
 	sandbox := !r.have || !reflect.DeepEqual(r.want.Sandbox, t.Sandbox)
 	network := sandbox || !slices.EqualFunc(r.want.VIPs, t.VIPs, ingress.VIP.Equal) ||
-		!slices.Equal(r.want.Gone.Addrs, t.Gone.Addrs)
+		!slices.Equal(r.want.Gone.Addrs, t.Gone.Addrs) || !r.want.Filter.Equal(t.Filter)
 	changed := network || r.dropped || r.fabric != a.Fabric || !reflect.DeepEqual(withoutNetwork(r.want), withoutNetwork(t))
 	if sandbox {
 		r.sandboxApplied = nil
@@ -96,7 +96,7 @@ func (r *runner) update(a Assignment, look bool) {
 
 // withoutNetwork returns a task without the parts that its network's loop applies.
 func withoutNetwork(t desired.Task) desired.Task {
-	t.Sandbox, t.VIPs, t.Gone = desired.Sandbox{}, nil, ingress.Gone{}
+	t.Sandbox, t.VIPs, t.Gone, t.Filter = desired.Sandbox{}, nil, ingress.Gone{}, nil
 	return t
 }
 

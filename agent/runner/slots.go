@@ -55,6 +55,6 @@ func (n *network) yield(ctx context.Context) {
 // busy node, those of our own update arrive late and would cause the next one.
 func (n *network) urgent() bool {
 	have, want := n.ensured, n.wanted.Load()
-	return !slices.EqualFunc(have.vips, want.vips, ingress.VIP.Within) ||
+	return !slices.EqualFunc(have.vips, want.vips, ingress.VIP.Within) || !have.filter.Equal(want.filter) ||
 		!slices.Equal(have.gone.Addrs, want.gone.Addrs) || !reflect.DeepEqual(have.sandbox, want.sandbox)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -226,11 +227,12 @@ func (s *Session) askForAll() {
 	poke(s.send)
 }
 
-// accept is publish, but saves a set first if it encrypts existing networks. Otherwise, after a crash, the next daemon
-// would turn their encryption off until a manager answers.
+// accept is publish, but saves a set first if it encrypts existing networks or changes the policy of a task here.
+// Otherwise, after a crash, the next daemon would undo that until a manager answers.
 func (s *Session) accept(set swarmnet.AssignmentSet) bool {
 	now := s.Read()
-	if set.Cluster.Encryption.All && !now.Set.Cluster.Encryption.All && s.cfg.Path != "" && !Older(set, now.Set) {
+	encrypts := set.Cluster.Encryption.All && !now.Set.Cluster.Encryption.All
+	if (encrypts || changesPolicy(now.Set, set)) && s.cfg.Path != "" && !Older(set, now.Set) {
 		s.saving.Lock()
 		defer s.saving.Unlock()
 		if err := errors.Join(save(s.cfg.Path, set), s.fsync(s.cfg.Path)); err != nil {
@@ -238,6 +240,17 @@ func (s *Session) accept(set swarmnet.AssignmentSet) bool {
 		}
 	}
 	return s.publish(set)
+}
+
+// changesPolicy reports whether a task that is in both sets has another policy in the second.
+func changesPolicy(was, is swarmnet.AssignmentSet) bool {
+	for id, t := range is.Tasks {
+		old, had := was.Tasks[id]
+		if had && !slices.Equal(was.Services[old.In()].Spec.AllowFrom, is.Services[t.In()].Spec.AllowFrom) {
+			return true
+		}
+	}
+	return false
 }
 
 // publish replaces the current set, unless the new one is older. It reports whether it did. A manager that lags behind

@@ -21,7 +21,7 @@ const module = "github.com/swarmnet/swarmnet"
 var pure = []string{
 	"", "ipam", "manager/state", "manager/allocator", "manager/orchestrator", "manager/scheduler", "manager/planner",
 	"overlay", "ingress", "dns/records", "gossip", "agent/desired", "agent/local", "driver",
-	"doctor", "firewall", "trace", "pathmtu", "internal/ordered", "internal/changes", "internal/version",
+	"doctor", "firewall", "trace", "policy", "pathmtu", "internal/ordered", "internal/changes", "internal/version",
 }
 
 // notPure lists the imports that are forbidden in pure packages, with the reasons.

@@ -9,7 +9,7 @@ import (
 )
 
 // Assignments returns the part of the state that a node needs:
-//   - its own tasks, including those that must stop;
+//   - its own tasks, including those that must stop, and their services if these have a policy;
 //   - the networks on which it has endpoints, and the ingress network;
 //   - the networks of all services that are published on the routing mesh, because every node forwards to them;
 //   - all endpoints and services on those networks;
@@ -22,6 +22,9 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	a.Revision, a.Self, a.Cluster = s.Revision(), node, clusterView(s)
 	for t := range s.AssignedTasks(node) {
 		a.Tasks[t.ID] = s.Expanded(t)
+		if v, _ := s.Service(t.In()); v.Spec.HasPolicy() {
+			a.Services[v.ID] = redactService(v)
+		}
 		for e := range s.EndpointsByTask(t.ID) {
 			addNetwork(s, a, e.Network)
 		}

@@ -109,9 +109,11 @@ func (x *tx) advance(network string, a netip.Addr) {
 
 func (s *State) taken(key string) bool { return s.index[byHolder].has(key) || s.freed.has(key) }
 
-// release marks an address as freed. It may be held again after ClusterSpec.AddressRest.
+// release marks an address as freed. It may be held again after ClusterSpec.AddressRest and policyRest.
 func (x *tx) release(key string) {
 	rest := x.s.cluster.v.Spec.AddressRest
+	network, _ := splitHolderKey(key)
+	rest += x.s.policyRest(network)
 	x.remember(key, freed{due: unixNano(x.m.At.Add(rest)), revision: x.s.revision})
 }
 

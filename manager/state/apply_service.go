@@ -69,6 +69,9 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 	if _, ok := x.s.IngressNetwork(); !ok && PublishesIngress(s) {
 		return reject(FailedPrecondition, "there is no ingress network to publish on: publish in host mode, or make an ingress network").because(wire.ReasonNotReady).field("ingress")
 	}
+	if r := x.checkPolicy(id, s); r != nil {
+		return r
+	}
 	if r := x.checkExternal(s); r != nil {
 		return r
 	}

@@ -22,6 +22,7 @@ func (c OpenSession) apply(x *tx) *Rejection {
 	x.putNode(n)
 	x.rejectTooNew(n)
 	x.endUnencrypted(n)
+	x.endUnfiltered(n)
 	x.result.Epoch = n.Epoch
 	return nil
 }

@@ -18,6 +18,7 @@ const (
 	byEncrypted              // network, if it is encrypted
 	byServiceName            // name → service, unless it is being removed
 	byServiceNetwork         // network, service
+	byPolicy                 // network ("" for the ingress network), service with a policy
 	byPort                   // protocol, port, service → mode
 	byTaskService            // service, slot, revision of creation, task
 	byTaskNode               // node, service, task
@@ -68,6 +69,7 @@ func serviceEntries(v swarmnet.Service, out emit) {
 	for _, a := range v.Spec.Networks {
 		out(byServiceNetwork, join(a.Network, v.ID), "")
 	}
+	policyEntries(v, out)
 	out(byBalanced, be64(v.Meta.Updated)+sep+string(v.ID), "")
 	if v.Removing {
 		return

@@ -32,9 +32,13 @@ func (x *tx) join(t swarmnet.Task, n swarmnet.Network, ref string) (swarmnet.Tas
 		return t, nil
 	}
 	v, r := x.external(ref)
+	node, _ := x.s.Node(t.Node)
 	switch {
 	case r != nil:
 		return t, r
+	case x.s.ignoresPolicy(node, v.ID):
+		return t, reject(FailedPrecondition, "no sandbox of node %s can join service %s: %s",
+			node.Name(), v.Spec.Name, tooOldForPolicy)
 	case t.Member != "" && t.Member != v.ID:
 		other, _ := x.s.Service(t.Member)
 		return t, reject(FailedPrecondition, "sandbox %s has joined service %s: it can be part of one", t.Name(), other.Spec.Name)

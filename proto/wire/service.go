@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet"
@@ -46,7 +48,7 @@ func ServiceSpecToProto(s swarmnet.ServiceSpec) *pb.ServiceSpec {
 		Name: s.Name, Labels: labels(s.Labels), Mode: enumTo[pb.ServiceMode](s.Mode), Replicas: s.Replicas,
 		Task: TaskSpecToProto(s.Task), Networks: each(s.Networks, attachmentTo),
 		EndpointMode: enumTo[pb.EndpointMode](s.EndpointMode), Ports: each(s.Ports, portTo),
-		Update: updateConfigTo(s.Update), Rollback: updateConfigTo(s.Rollback),
+		Update: updateConfigTo(s.Update), Rollback: updateConfigTo(s.Rollback), AllowFrom: slices.Clone(s.AllowFrom),
 	}
 	m.Task.Restart.Delay = durationpb.New(s.Task.Restart.Delay)
 	return m
@@ -64,6 +66,7 @@ func (d *decoder) serviceSpec(m *pb.ServiceSpec) swarmnet.ServiceSpec {
 		EndpointMode: enumFrom(d, "endpoint mode", m.GetEndpointMode(), swarmnet.EndpointDNSRR),
 		Ports:        decodeEach(d, m.GetPorts(), (*decoder).portSpec),
 		Update:       d.updateConfig(m.GetUpdate()), Rollback: d.updateConfig(m.GetRollback()),
+		AllowFrom: append([]string(nil), m.GetAllowFrom()...),
 	}
 }
 

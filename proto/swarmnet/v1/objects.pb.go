@@ -2797,7 +2797,10 @@ type ServiceSpec struct {
 	// Replacement of tasks in an update.
 	Update *UpdateConfig `protobuf:"bytes,9,opt,name=update,proto3" json:"update,omitempty"`
 	// Replacement of tasks in a rollback.
-	Rollback      *UpdateConfig `protobuf:"bytes,10,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	Rollback *UpdateConfig `protobuf:"bytes,10,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	// Policy: at most 1000 service names, addresses and ranges such as "10.1.0.0/16". If there are any, the tasks accept
+	// only these clients and each other. A change replaces no task. Only an update with a mask can empty the list.
+	AllowFrom     []string `protobuf:"bytes,11,rep,name=allow_from,json=allowFrom,proto3" json:"allow_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2898,6 +2901,13 @@ func (x *ServiceSpec) GetUpdate() *UpdateConfig {
 func (x *ServiceSpec) GetRollback() *UpdateConfig {
 	if x != nil {
 		return x.Rollback
+	}
+	return nil
+}
+
+func (x *ServiceSpec) GetAllowFrom() []string {
+	if x != nil {
+		return x.AllowFrom
 	}
 	return nil
 }
@@ -6450,7 +6460,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05order\x18\x03 \x01(\x0e2\x18.swarmnet.v1.UpdateOrderR\x05order\x12A\n" +
 	"\x0efailure_action\x18\x04 \x01(\x0e2\x1a.swarmnet.v1.FailureActionR\rfailureAction\x123\n" +
 	"\amonitor\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amonitor\x12*\n" +
-	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\xa2\x04\n" +
+	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\xc7\x04\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.ServiceSpec.LabelsEntryR\x06labels\x12,\n" +
@@ -6462,7 +6472,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05ports\x18\b \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x121\n" +
 	"\x06update\x18\t \x01(\v2\x19.swarmnet.v1.UpdateConfigR\x06update\x125\n" +
 	"\brollback\x18\n" +
-	" \x01(\v2\x19.swarmnet.v1.UpdateConfigR\brollback\x1a9\n" +
+	" \x01(\v2\x19.swarmnet.v1.UpdateConfigR\brollback\x12#\n" +
+	"\n" +
+	"allow_from\x18\v \x03(\tB\x04\x90\xb5\x18\x03R\tallowFrom\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +

@@ -1,0 +1,23 @@
+package session
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// A killed daemon must not start from a set without the policy that it has applied.
+func TestAPolicyIsSavedBeforeItIsApplied(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "assignments")
+	s := New(Config{Path: path})
+	for i, allowed := range [][]string{nil, {"web"}} {
+		next := set(uint64(i + 1))
+		next.Tasks["t"] = swarmnet.Task{ID: "t", Service: "db"}
+		next.Services["db"] = swarmnet.Service{ID: "db", Spec: swarmnet.ServiceSpec{AllowFrom: allowed}}
+		s.accept(next)
+	}
+	if got, err := Load(path); err != nil || !got.Services["db"].Spec.HasPolicy() {
+		t.Errorf("stored: %v, %v", got.Services, err)
+	}
+}

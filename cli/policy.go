@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// policyRow is one source of a service's policy.
+type policyRow struct{ Service, Source, Kind, Note string }
+
+func (a *app) servicePoliciesCmd() *cobra.Command {
+	return lsCmd(a, lister[policyRow, policyRow]{
+		use: "policies", short: "List the clients that services accept",
+		long: `List the clients that services accept, with one line for each source of --allow-from. A service that
+is not listed accepts all clients. NOTE tells why a source has no effect. Docker has no such command.`,
+		example: `  swarmnet service policies
+  swarmnet service policies --filter source=web`,
+		columns: []column[policyRow]{{"SERVICE", "Service"}, {"SOURCE", "Source"}, {"KIND", "Kind"}, {"NOTE", "Note"}},
+		quiet:   func(r policyRow) string { return r.Source }, quietText: "sources only",
+		list: func(ctx context.Context, _ bool) ([]policyRow, error) {
+			all, err := a.services(ctx)
+			return policyRows(all), err
+		},
+		row: func(r policyRow, _ bool) policyRow { return r },
+		filters: map[string]filterFunc[policyRow]{
+			"service": func(r policyRow, v string) bool { return strings.EqualFold(r.Service, v) },
+			"source": func(r policyRow, v string) bool {
+				s, err := swarmnet.ParseSource(v)
+				return err == nil && s.String() == r.Source
+			},
+		},
+	})
+}
+
+func policyRows(all []serviceInfo) (rows []policyRow) {
+	named := map[swarmnet.Source]swarmnet.Service{}
+	for _, s := range all {
+		named[swarmnet.ServiceSource(s.Spec.Name)] = s.Service
+	}
+	for _, s := range all {
+		shared := func(n swarmnet.NetworkAttachment) bool { return s.On(n.Network) }
+		for _, text := range s.Spec.AllowFrom {
+			source, err := swarmnet.ParseSource(text)
+			r := policyRow{Service: s.Spec.Name, Source: source.String(), Kind: "service"}
+			switch client, exists := named[source]; {
+			case err != nil:
+				r.Source, r.Kind = text, "unknown"
+			case source.Range.IsValid():
+				r.Kind = "range"
+			case !exists:
+				r.Note = "does not exist yet"
+			case client.ID != s.ID && !slices.ContainsFunc(client.Spec.Networks, shared):
+				r.Note = "shares no network with " + s.Spec.Name
+			}
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+// notePolicy prints notes about the parts of a service's policy that may be mistakes.
+func (a *app) notePolicy(ctx context.Context, m *pb.ServiceSpec) {
+	if len(m.GetAllowFrom()) == 0 {
+		return
+	}
+	all, err := a.services(ctx)
+	if err != nil {
+		return // the change itself has succeeded
+	}
+	rows := slices.DeleteFunc(policyRows(all), func(r policyRow) bool { return r.Service != m.GetName() })
+	for _, r := range rows {
+		if r.Note != "" {
+			fmt.Fprintf(a.stderr, "note: the policy allows service %s, which %s\n", r.Source, r.Note)
+		}
+	}
+	if len(rows) == 1 && strings.EqualFold(rows[0].Source, m.GetName()) {
+		fmt.Fprintf(a.stderr, "note: %s accepts only its own tasks; --allow-all removes the policy\n", m.GetName())
+	}
+	if len(m.GetPorts()) > 0 && !slices.ContainsFunc(rows, func(r policyRow) bool { return r.Kind == "range" }) {
+		fmt.Fprintln(a.stderr, "note: the published ports accept no client, because the policy has no address range")
+	}
+}
+
+// completeAllowed completes the sources in the policy of the service in args, or in all policies.
+func (a *app) completeAllowed(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
+	defer cancel()
+	all, _ := a.services(ctx) // after an error, there is nothing to offer
+	var out []string
+	for _, r := range policyRows(all) {
+		if strings.HasPrefix(r.Source, prefix) && (len(args) == 0 || args[0] == r.Service) {
+			out = append(out, r.Source)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out), cobra.ShellCompDirectiveNoFileComp
+}

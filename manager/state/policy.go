@@ -1,0 +1,83 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const tooOldForPolicy = "its swarmnet is too old for the policy of the service"
+
+// ignoresPolicy reports whether a service has a policy that a node's agent does not know.
+func (s *State) ignoresPolicy(n swarmnet.Node, id swarmnet.ServiceID) bool {
+	if n.Description.FeatureLevel >= swarmnet.PolicyLevel {
+		return false
+	}
+	v, _ := s.Service(id)
+	return v.Spec.HasPolicy()
+}
+
+// mayRun reports whether a task is on its node and has not ended for good. A sandbox can always be started again.
+func mayRun(t swarmnet.Task) bool {
+	return t.Standalone() || t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal()
+}
+
+// checkPolicy refuses a policy while the service has a task to which it would not apply.
+func (x *tx) checkPolicy(id swarmnet.ServiceID, spec swarmnet.ServiceSpec) *Rejection {
+	if !spec.HasPolicy() {
+		return nil
+	}
+	for t := range x.s.TasksByService(id) {
+		if n, ok := x.s.Node(t.Node); ok && mayRun(t) && n.Description.FeatureLevel < swarmnet.PolicyLevel {
+			return reject(FailedPrecondition, "%s is on node %s, whose swarmnet is too old for policies: "+
+				"upgrade the node, or move the task", t.Name(), n.Name()).about(n)
+		}
+	}
+	return nil
+}
+
+// endUnfiltered takes the tasks with a policy from a node that has been downgraded. Sandboxes that have joined such a
+// service lose the cluster's networks.
+func (x *tx) endUnfiltered(n swarmnet.Node) {
+	if n.Description.FeatureLevel >= swarmnet.PolicyLevel {
+		return
+	}
+	for _, t := range slices.Collect(x.s.TasksByNode(n.ID)) {
+		switch {
+		case !mayRun(t) || !x.s.ignoresPolicy(n, t.In()):
+		case t.Standalone():
+			x.detach(t, "")
+		default:
+			t.Status = swarmnet.TaskStatus{
+				State: swarmnet.TaskOrphaned, At: x.m.At, Message: "given up: " + tooOldForPolicy,
+			}
+			x.endTask(t)
+		}
+	}
+}
+
+// policyEntries emits the networks on which a service has a policy.
+func policyEntries(v swarmnet.Service, out emit) {
+	if !v.Spec.HasPolicy() {
+		return
+	}
+	for _, a := range v.Spec.Networks {
+		out(byPolicy, join(a.Network, v.ID), "")
+	}
+	if PublishesIngress(v.Spec) {
+		out(byPolicy, join("", v.ID), "")
+	}
+}
+
+// policyRest returns the additional rest of a network's freed addresses. A node without a session still allows the
+// address of a task that has ended. No other task may get it before that node's tasks are given up.
+func (s *State) policyRest(network string) time.Duration {
+	if ingress, _ := s.index[byIngress].get(""); network == ingress {
+		network = ""
+	}
+	for range s.index[byPolicy].prefix(network + sep) {
+		return s.cluster.v.Spec.DownAfter
+	}
+	return 0
+}

@@ -1,0 +1,71 @@
+package swarmnet
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+)
+
+const (
+	// MaxSources is the maximum number of entries in ServiceSpec.AllowFrom.
+	MaxSources = 1000
+	// PolicyLevel is the feature level that a cluster, and the node of each task, need for ServiceSpec.AllowFrom.
+	PolicyLevel = 3
+)
+
+// Source is an entry of ServiceSpec.AllowFrom. Exactly one field is set. Sources with the same meaning are equal.
+type Source struct {
+	Service string // name in lower case; the service need not exist
+	Range   netip.Prefix
+}
+
+// ServiceSource returns the source that stands for the tasks of a service.
+func ServiceSource(name string) Source { return Source{Service: strings.ToLower(name)} }
+
+// ParseSource parses the name of a service, an address, or a range such as 10.1.0.0/16.
+func ParseSource(text string) (Source, error) {
+	if checkName("service", text, 63, false) == nil {
+		return ServiceSource(text), nil
+	}
+	p, _ := netip.ParsePrefix(text) // p is invalid after an error
+	if a, err := netip.ParseAddr(text); err == nil && a.Zone() == "" {
+		p = netip.PrefixFrom(a, a.BitLen())
+	}
+	switch {
+	case !p.IsValid():
+		return Source{}, fmt.Errorf("source %q is not one service name, address or range such as 10.1.0.0/16", text)
+	case p.Addr().Is4In6():
+		return Source{}, fmt.Errorf("source %q is IPv4 in the form of IPv6: write it as IPv4", text)
+	case p != p.Masked():
+		return Source{}, fmt.Errorf("source %q has host bits: write %s for the range, or %s for one address",
+			text, p.Masked(), p.Addr())
+	}
+	return Source{Range: p}, nil
+}
+
+func (s Source) String() string {
+	if s.Range.IsValid() {
+		return s.Range.String()
+	}
+	return s.Service
+}
+
+// HasPolicy reports whether the service's tasks accept only some clients.
+func (s ServiceSpec) HasPolicy() bool { return len(s.AllowFrom) > 0 }
+
+func (s ServiceSpec) validatePolicy() error {
+	switch n := len(s.AllowFrom); {
+	case n > MaxSources:
+		return fmt.Errorf("%d sources are too many for a policy: at most %d are possible", n, MaxSources)
+	case n > 0 && OnHost(s.Networks):
+		return errors.New("a service on network host cannot have a policy, because its tasks listen on their hosts: " +
+			"use the hosts' firewall, or another network")
+	}
+	for _, text := range s.AllowFrom {
+		if _, err := ParseSource(text); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+// Package kernel applies a policy.Filter to a sandbox, as the table inet swarmnet_policy.
+package kernel
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/policy"
+)
+
+// Apply makes the namespace at path accept only the clients of a filter. Without a filter the namespace has no table,
+// so that its packets cost nothing. clocks are shared with the other users of our tables there.
+func Apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filter) error {
+	if err := apply(ctx, clocks, path, f); err != nil {
+		return fmt.Errorf("policy: %w", err)
+	}
+	return nil
+}
+
+func apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filter) error {
+	ns, err := netns.Open(path)
+	if err != nil {
+		return err
+	}
+	defer ns.Close()
+	c, err := nft.OpenWith(ns, clocks)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if f != nil {
+		_, err := c.Ensure(ctx, &nft.Memo{}, table(f))
+		return err
+	}
+	if have, err := c.Observe(nft.INet, tableName); err != nil || have == nil {
+		return err
+	}
+	p := plan.From(ctx)
+	if p.Remove("table inet %s", tableName); p.IsDry() {
+		return nil
+	}
+	return c.Remove(nft.INet, tableName)
+}

@@ -1,0 +1,81 @@
+package trace
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/policy"
+)
+
+// policy checks that the service of an endpoint accepts the sandbox at address a.
+func (t *tracer) policy(to swarmnet.PeerEndpoint, a netip.Addr) bool {
+	spec, own := t.serviceOf(to).Spec, t.endpointsOf(t.stack)
+	i := slices.IndexFunc(own, func(ep swarmnet.PeerEndpoint) bool { return ep.Network == to.Network })
+	if !spec.HasPolicy() || i < 0 || to.Task == t.stack {
+		return true
+	}
+	p, service, addr := policy.Of(spec), policy.ServiceOf(t.set, own[i]), own[i].Addr(a.Is6())
+	switch {
+	case p.Names(service):
+		return t.ok("policy", fmt.Sprintf("%s allows the tasks of %s", spec.Name, service))
+	case p.Contains(addr):
+		return t.ok("policy", fmt.Sprintf("%s allows the address %s", spec.Name, addr))
+	case service.Service != "":
+		return t.refusedBy(spec, service)
+	}
+	return t.refusedBy(spec, addr)
+}
+
+// serviceOf returns the service of an endpoint's task, also if the endpoint is on a network without that service.
+func (t *tracer) serviceOf(to swarmnet.PeerEndpoint) swarmnet.Service {
+	for _, ep := range t.set.Endpoints {
+		if ep.Task == to.Task && ep.Service != "" {
+			return t.set.Services[ep.Service]
+		}
+	}
+	return swarmnet.Service{}
+}
+
+// portPolicy checks that a service accepts the sandbox at a port of a node's address. Only a connection can tell,
+// because the address that the task sees depends on the host's routes.
+func (t *tracer) portPolicy(id swarmnet.ServiceID, node swarmnet.NodeID, to netip.AddrPort) bool {
+	spec := t.set.Services[id].Spec
+	if !spec.HasPolicy() {
+		return true
+	}
+	if _, err := t.probe.Dial(t.ctx, t.stack, to); !errors.Is(err, ErrSilent) {
+		return err != nil || t.ok("policy", spec.Name+" allows this client by its address")
+	}
+	client := t.set.Nodes[t.set.Self].Description.VTEP.Unmap()
+	if node == t.set.Self {
+		for _, ep := range t.endpointsOf(t.stack) {
+			if t.set.Services[id].On(ep.Network) {
+				return t.fail("policy", allowed(spec), fmt.Sprintf("refused by the policy of %s: at a port of its own "+
+					"node, a sandbox of the same network has the fabric's address; connect to the name", spec.Name))
+			}
+			if ep.DefaultRoute {
+				client = ep.Addr(to.Addr().Is6())
+			}
+		}
+	}
+	return policy.Of(spec).Contains(client) || t.refusedBy(spec, client)
+}
+
+func (t *tracer) refusedBy(spec swarmnet.ServiceSpec, client fmt.Stringer) bool {
+	return t.fail("policy", allowed(spec), fmt.Sprintf(
+		"refused by the policy of %s: `swarmnet service update --allow-from-add %s %[1]s` allows it", spec.Name, client))
+}
+
+// allowed describes a policy by its first sources.
+func allowed(spec swarmnet.ServiceSpec) string {
+	shown := spec.AllowFrom[:min(len(spec.AllowFrom), most)]
+	text := spec.Name + " allows only " + strings.Join(shown, ", ")
+	if more := len(spec.AllowFrom) - len(shown); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
