@@ -106,9 +106,8 @@ const (
 
 // ServerOptions returns the options of a gRPC server with the node's identity.
 func (id *Identity) ServerOptions() []grpc.ServerOption {
-	return []grpc.ServerOption{
-		grpc.Creds(serverCreds{credentials.NewTLS(id.serverTLS()), id}), grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
-	}
+	return append(limitAnonymous(serverCreds{credentials.NewTLS(id.serverTLS()), id}),
+		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow))
 }
 
 // pinnedTLS returns the TLS configuration of a joining node. It only trusts managers whose root certificate has the
