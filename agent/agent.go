@@ -333,7 +333,9 @@ func (a *Agent) take(r session.Reading) bool {
 	if !changed || !a.inCluster() {
 		return changed
 	}
-	settings := member.Settings{ClusterID: r.Set.Cluster.ID, Epoch: epoch, Keys: r.Set.Cluster.GossipKeys}
+	settings := member.Settings{
+		ClusterID: r.Set.Cluster.ID, ClusterEpoch: r.Set.Cluster.Epoch, Epoch: epoch, Keys: r.Set.Cluster.GossipKeys,
+	}
 	for _, n := range r.Set.Nodes {
 		if n.Description.GossipAddr.IsValid() {
 			settings.Peers = append(settings.Peers, member.PeerInfo{

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net"
 	"net/netip"
 	"strings"
 	"time"
@@ -55,7 +56,8 @@ func (m *Member) create() (*memberlist.Memberlist, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Transport = t
+	m.streams = &streamSorter{Transport: t, sorted: make(chan net.Conn)}
+	c.Transport = m.streams
 	pulse.Join() // its probes cause most wake-ups of an idle node
 	list, err := memberlist.Create(c)
 	if err != nil {
@@ -145,6 +147,8 @@ func (m *Member) noteMember(n *memberlist.Node, alive bool) {
 type logWriter struct{ m *Member }
 
 func (w logWriter) Write(p []byte) (int, error) {
-	w.m.log.Debug(strings.TrimSpace(string(p)))
+	line := strings.TrimSpace(string(p))
+	w.m.log.Debug(line)
+	w.m.noteUnreadable(line)
 	return len(p), nil
 }

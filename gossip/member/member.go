@@ -52,12 +52,15 @@ type Member struct {
 	contact     chan struct{} // signals that there may be new peers to contact
 	ticksNeeded chan struct{} // signals that the speaker needs ticks again
 	inbox       chan gossip.Message
+	unreadable  chan netip.Addr // senders of messages that no key decrypts
 	reliable
 	keyring  *memberlist.Keyring
 	listenOn func(*memberlist.Config) (memberlist.Transport, error) // replaced in tests by an in-memory network
+	streams  *streamSorter                                          // set by Run
 
 	mu            sync.Mutex
 	set           Settings
+	keys          keySet                 // in use: those of set, or newer ones from a peer
 	list          *memberlist.Memberlist // nil until it listens
 	speaker       *gossip.Speaker        // nil until the cluster is known
 	tickerStopped bool
@@ -100,6 +103,7 @@ func New(cfg Config) (*Member, error) {
 		contact:     make(chan struct{}, 1),
 		ticksNeeded: make(chan struct{}, 1),
 		inbox:       make(chan gossip.Message, 1024),
+		unreadable:  make(chan netip.Addr, 16),
 		reliable:    make(reliable, 256),
 		earlyRows:   map[gossip.RowKey][]byte{},
 		seen:        map[swarmnet.NodeID]*node{},
@@ -131,6 +135,8 @@ func (m *Member) Run(ctx context.Context) error {
 	group.Go(func() error { return m.receive(gctx) })
 	group.Go(func() error { return m.tick(gctx) })
 	group.Go(func() error { return m.rejoin(gctx, list) })
+	group.Go(func() error { return m.fetchKeys(gctx) })
+	group.Go(func() error { return m.streams.run(gctx, m.serveKeys) })
 	for range senders {
 		group.Go(func() error { return m.sendReliably(gctx, list) })
 	}

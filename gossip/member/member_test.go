@@ -288,7 +288,7 @@ func TestAWrongKeyIsRefusedAndKeysChangeWhileRunning(t *testing.T) {
 		for i := range 3 {
 			w.up(i, w.settings(1, key1))
 		}
-		thief := w.up(3, w.settings(1, key2))
+		thief := w.up(3, w.settings(1, swarmnet.GossipKey{ID: 1, Key: key2.Key})) // neither key is the newer one
 		thief.SetEndpoint("net", "forged", gossip.EndpointReady)
 		trio := func() bool {
 			return w.all(func(i int, v gossip.View) bool {

@@ -76,7 +76,7 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 		if other != nil {
 			here, there := net.Pipe()
 			select {
-			case other.streams <- there:
+			case other.streams <- accepted{there, p.addr}:
 				return here, nil
 			case <-other.ended:
 				return nil, errors.New("connection refused")
@@ -93,6 +93,16 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
+}
+
+// accepted is a stream with the address of its client.
+type accepted struct {
+	net.Conn
+	from string
+}
+
+func (a accepted) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(a.from))
 }
 
 func (p *port) PacketCh() <-chan *memberlist.Packet { return p.packets }

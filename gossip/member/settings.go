@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ import (
 // Settings are the gossip settings from the managers.
 type Settings struct {
 	ClusterID swarmnet.ClusterID
+	// ClusterEpoch is Cluster.Epoch. The ids of keys only increase within one such epoch.
+	ClusterEpoch uint64
 	// Epoch is the epoch of this node (Node.Epoch). If it increases, the node publishes all of its rows again.
 	Epoch uint64
 	// Keys are the valid keys. The first one encrypts.
@@ -46,12 +49,13 @@ func (m *Member) Configure(s Settings) error {
 	if m.speaker != nil && s.ClusterID != m.set.ClusterID {
 		return fmt.Errorf("gossip: this member is of cluster %s: one of cluster %s must be made anew", m.set.ClusterID, s.ClusterID)
 	}
-	ring, err := configureKeys(m.keyring, s.Keys)
-	if err != nil {
-		return err
+	if keys := s.keySet(); !reflect.DeepEqual(keys, m.set.keySet()) { // otherwise keys from a peer stay
+		if err := m.useKeys(keys); err != nil {
+			return err
+		}
 	}
 	first := m.speaker == nil
-	m.keyring, m.set = ring, s
+	m.set = s
 	if first {
 		m.speaker = newSpeaker(m.cfg, s.ClusterID)
 		for k, v := range m.earlyRows {
@@ -118,8 +122,8 @@ func (m *Member) reachable() {
 	m.speaker.SetPeers(ids)
 }
 
-// configureKeys updates ring to keys, with the first one for encryption. It first adds the new keys, then selects the
-// first one, and then removes the old ones. So every message can be decrypted at any time.
+// configureKeys updates ring to keys, with the first one for encryption. Keys that stay can decrypt at any time.
+// Old keys are removed while they are last, because memberlist would move later ones under its readers.
 func configureKeys(ring *memberlist.Keyring, keys []swarmnet.GossipKey) (*memberlist.Keyring, error) {
 	for _, k := range keys {
 		if err := memberlist.ValidateKey(k.Key); err != nil {
@@ -133,15 +137,14 @@ func configureKeys(ring *memberlist.Keyring, keys []swarmnet.GossipKey) (*member
 		}
 		return memberlist.NewKeyring(all, keys[0].Key)
 	}
-	var errs []error
-	for _, k := range keys {
-		errs = append(errs, ring.AddKey(k.Key))
-	}
-	errs = append(errs, ring.UseKey(keys[0].Key))
-	for _, old := range slices.Clone(ring.GetKeys()) {
+	errs := []error{ring.AddKey(keys[0].Key), ring.UseKey(keys[0].Key)}
+	for _, old := range slices.Backward(slices.Clone(ring.GetKeys())) {
 		if !slices.ContainsFunc(keys, func(k swarmnet.GossipKey) bool { return bytes.Equal(k.Key, old) }) {
 			errs = append(errs, ring.RemoveKey(old))
 		}
+	}
+	for _, k := range keys[1:] {
+		errs = append(errs, ring.AddKey(k.Key))
 	}
 	return ring, errors.Join(errs...)
 }

@@ -71,13 +71,9 @@ func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 	return a.Unmap().AsSlice(), port, nil
 }
 
+// WriteTo returns the time at which the packet was sent.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
-}
-
-// WriteToAddress returns the time at which the packet was sent.
-func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	to, err := netip.ParseAddrPort(a.Addr)
+	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -87,10 +83,6 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	return (&net.Dialer{Timeout: timeout}).Dial("tcp", addr)
-}
-
-func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	return t.DialTimeout(a.Addr, timeout)
 }
 
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }

@@ -1,0 +1,66 @@
+package member
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+)
+
+func numbered(ids ...byte) (keys []swarmnet.GossipKey) {
+	for _, id := range ids {
+		keys = append(keys, swarmnet.GossipKey{ID: uint32(id), Key: bytes.Repeat([]byte{id}, 32)})
+	}
+	return keys
+}
+
+// Nodes 0 and 1 follow the managers. Node 2 reaches none, so it does not know that node 3 is removed.
+func TestKeysReachMembersWithoutManagersButNoRemovedNode(t *testing.T) {
+	virtually(t, 4, func(t *testing.T, w *world) {
+		stale := w.settings(1, key1)
+		for i := range 4 {
+			w.up(i, stale)
+		}
+		w.eventually("all are members", 10*time.Second, w.whole)
+		for _, ids := range [][]byte{{1, 2}, {2, 1, 3}, {3, 2}, {3}, {3, 4}, {4, 3}, {4}, {4}} {
+			s := w.settings(1, numbered(ids...)...)
+			s.Peers = w.infos[:3]
+			for i, s := range []Settings{s, s, stale} {
+				if err := w.nodes[i].Configure(s); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for range 250 {
+				time.Sleep(10 * time.Millisecond)
+				for i := range 3 {
+					if next := w.infos[(i+1)%3].NodeID; w.nodes[i].View().Nodes[next] != gossip.Alive {
+						t.Fatalf("keys %v: node %d has lost %s", ids, i, next)
+					}
+				}
+			}
+		}
+		if key := w.nodes[3].keyring.GetPrimaryKey(); key[0] != 1 {
+			t.Errorf("the removed node has got key %d", key[0])
+		}
+		w.kill(3)
+		w.kill(2)
+		time.Sleep(3 * time.Minute) // memberlist forgets it
+		w.up(2, stale).SetEndpoint("net", "back", gossip.EndpointReady)
+		w.eventually("a node that was off is heard", 10*time.Second, w.rowIs("back", gossip.EndpointReady))
+	})
+}
+
+func TestKeysOfAStrangerAtAPeersAddressAreNotTaken(t *testing.T) {
+	virtually(t, 3, func(t *testing.T, w *world) {
+		w.keys[1] = w.keys[2]
+		w.infos = w.infos[:2]
+		w.up(0, w.settings(1, key1))
+		w.up(1, w.settings(1, key2))
+		time.Sleep(10 * time.Second)
+		if !bytes.Equal(w.nodes[0].keyring.GetPrimaryKey(), key1.Key) {
+			t.Error("node 0 has taken the key")
+		}
+	})
+}
