@@ -29,7 +29,8 @@ func (s SandboxSpec) Validate() error {
 			return err
 		}
 	}
-	for i, p := range s.Ports {
+	byNumber := map[uint16][]PortSpec{}
+	for _, p := range s.Ports {
 		switch {
 		case p.Target == 0:
 			return errors.New("a published port needs the port of the sandbox: write it PUBLISHED:TARGET")
@@ -40,10 +41,13 @@ func (s SandboxSpec) Validate() error {
 		case p.Mode != PublishHost:
 			return fmt.Errorf("port %s asks for the routing mesh, which is for services: a sandbox publishes on its own node", p)
 		}
-		for _, q := range s.Ports[:i] {
-			if p.Published != 0 && p.Clashes(q) {
+		for _, q := range byNumber[p.Published] {
+			if p.Clashes(q) {
 				return fmt.Errorf("port %d/%s is published twice, as %s and as %s: give one of them another port", p.Published, p.Protocol, q, p)
 			}
+		}
+		if p.Published != 0 {
+			byNumber[p.Published] = append(byNumber[p.Published], p)
 		}
 	}
 	if s.AutoRemove && s.Task.Restart.Condition != RestartNone {

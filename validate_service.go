@@ -86,7 +86,8 @@ func (s ServiceSpec) validateExternal() error {
 }
 
 func (s ServiceSpec) validatePorts() error {
-	for i, p := range s.Ports {
+	byNumber := map[uint16][]PortSpec{}
+	for _, p := range s.Ports {
 		switch {
 		case p.Target == 0:
 			return errors.New("a published port needs the port of the task: write it PUBLISHED:TARGET")
@@ -101,10 +102,13 @@ func (s ServiceSpec) validatePorts() error {
 		case p.HostIP.IsValid() && p.Mode != PublishHost:
 			return fmt.Errorf("port %s asks for the host address %s: that takes mode=host", p, p.HostIP)
 		}
-		for _, q := range s.Ports[:i] {
-			if p.Published != 0 && p != q && p.Clashes(q) {
+		for _, q := range byNumber[p.Published] {
+			if p != q && p.Clashes(q) {
 				return fmt.Errorf("port %d/%s is published twice, as %s and as %s: give one of them another port", p.Published, p.Protocol, q, p)
 			}
+		}
+		if p.Published != 0 {
+			byNumber[p.Published] = append(byNumber[p.Published], p)
 		}
 	}
 	return nil

@@ -119,9 +119,11 @@ func (f *serviceFlags) editPorts(s *swarmnet.ServiceSpec) error {
 			return fmt.Errorf("--publish-rm: %w", err)
 		}
 		before := len(ports)
-		ports = slices.DeleteFunc(ports, func(p swarmnet.PortSpec) bool {
-			return slices.ContainsFunc(gone, func(g swarmnet.PortSpec) bool { return g.Target == p.Target && g.Protocol == p.Protocol })
-		})
+		targets := map[swarmnet.PortSpec]bool{}
+		for _, p := range gone {
+			targets[parse.Target(p)] = true
+		}
+		ports = slices.DeleteFunc(ports, func(p swarmnet.PortSpec) bool { return targets[parse.Target(p)] })
 		if len(ports) == before {
 			return fmt.Errorf("--publish-rm %q: the service does not publish it", rm)
 		}

@@ -2,7 +2,6 @@ package parse
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
@@ -10,17 +9,26 @@ import (
 
 // publishExposed checks --expose. With --publish-all, it adds the exposed ports that --publish does not name.
 func (in Sandbox) publishExposed(out *swarmnet.SandboxSpec) error {
+	published := map[swarmnet.PortSpec]bool{}
+	for _, p := range out.Ports {
+		published[Target(p)] = true
+	}
 	for _, s := range in.Expose {
 		ports, err := HostPorts([]string{s})
 		if err != nil || strings.ContainsAny(s, ":=") {
 			return fmt.Errorf("--expose %q: PORT[-PORT][/tcp|udp] is wanted", s)
 		}
 		for _, p := range ports {
-			same := func(q swarmnet.PortSpec) bool { return q.Target == p.Target && q.Protocol == p.Protocol }
-			if in.PublishAll && !slices.ContainsFunc(out.Ports, same) {
+			if in.PublishAll && !published[Target(p)] {
+				published[Target(p)] = true
 				out.Ports = append(out.Ports, p)
 			}
 		}
 	}
 	return nil
+}
+
+// Target returns a port with only its target and protocol, as the key of a map.
+func Target(p swarmnet.PortSpec) swarmnet.PortSpec {
+	return swarmnet.PortSpec{Target: p.Target, Protocol: p.Protocol}
 }

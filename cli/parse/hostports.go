@@ -12,16 +12,20 @@ import (
 // HostPorts parses all --publish flags of `run`. It returns an error if a port is published twice.
 func HostPorts(args []string) ([]swarmnet.PortSpec, error) {
 	var out []swarmnet.PortSpec
+	byNumber := map[uint16][]swarmnet.PortSpec{}
 	for _, s := range args {
 		ps, err := HostPort(s)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range ps {
-			for _, q := range out {
-				if p.Published != 0 && p.Clashes(q) {
+			for _, q := range byNumber[p.Published] {
+				if p.Clashes(q) {
 					return nil, fmt.Errorf("--publish %q: port %d/%s is published twice", s, p.Published, p.Protocol)
 				}
+			}
+			if p.Published != 0 {
+				byNumber[p.Published] = append(byNumber[p.Published], p)
 			}
 			out = append(out, p)
 		}

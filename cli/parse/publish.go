@@ -156,19 +156,23 @@ func port(what, s string) (int, error) {
 // different targets, it returns an error. TCP and UDP ports are independent.
 func AllPublish(args []string) ([]swarmnet.PortSpec, error) {
 	var out []swarmnet.PortSpec
+	byNumber := map[uint16][]swarmnet.PortSpec{}
 	for _, s := range args {
 		ps, err := Publish(s)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range ps {
-			if p.Published != 0 && slices.Contains(out, p) {
+			if slices.Contains(byNumber[p.Published], p) {
 				continue
 			}
-			for _, q := range out {
-				if p.Published != 0 && p.Clashes(q) {
+			for _, q := range byNumber[p.Published] {
+				if p.Clashes(q) {
 					return nil, fmt.Errorf("--publish %q: port %d/%s is published twice, as %s and as %s: give one of them another port", s, p.Published, p.Protocol, q, p)
 				}
+			}
+			if p.Published != 0 {
+				byNumber[p.Published] = append(byNumber[p.Published], p)
 			}
 			out = append(out, p)
 		}
