@@ -48,6 +48,31 @@ type JoinToken struct {
 	Secret string
 }
 
+// LimitedToken is the managers' record of a join token with an end, a number of uses, or both.
+type LimitedToken struct {
+	ID         string
+	Role       Role
+	SecretHash []byte // as in JoinToken; the secret itself is not stored
+	Digest     string // CA.Digest at its creation
+	Created    time.Time
+	Expires    time.Time // zero: never
+	MaxUses    uint32    // 0: any number
+	Uses       uint32
+}
+
+// Ended returns the reason why no further node can join a cluster with the token, or "" if it is valid.
+func (t LimitedToken) Ended(c Cluster, now time.Time) string {
+	switch {
+	case t.MaxUses != 0 && t.Uses >= t.MaxUses:
+		return "used up"
+	case !t.Expires.IsZero() && !now.Before(t.Expires):
+		return "expired"
+	case t.Digest != c.CA.Digest:
+		return "of a former root"
+	}
+	return ""
+}
+
 // GossipKey is one key in the key ring of the gossip.
 type GossipKey struct {
 	ID  uint32
@@ -92,6 +117,10 @@ type Cluster struct {
 	Meta   Meta
 	Spec   ClusterSpec
 	Tokens []JoinToken // one for each role
+	// LimitedTokens are further join tokens, oldest first.
+	LimitedTokens []LimitedToken
+	// GossipKeyCreated is the time at which the newest gossip key was created. If it is zero, a new key is due.
+	GossipKeyCreated time.Time
 	// GossipKeys are the valid keys. The first one encrypts outgoing messages.
 	GossipKeys []GossipKey
 	CA         CA

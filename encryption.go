@@ -10,7 +10,7 @@ import (
 const (
 	// DefaultEncryptionPort is the default UDP port of WireGuard between nodes.
 	DefaultEncryptionPort uint16 = 51820
-	// DefaultKeyLifetime is the default time after which a node replaces its WireGuard key.
+	// DefaultKeyLifetime is the default time after which WireGuard keys and the gossip key are replaced.
 	DefaultKeyLifetime = 12 * time.Hour
 
 	// OptionEncrypted is Docker's way to set NetworkSpec.Encrypted. It is not stored among the options.

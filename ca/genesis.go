@@ -20,7 +20,7 @@ func NewCluster(spec swarmnet.ClusterSpec, now time.Time) (swarmnet.Cluster, err
 		ID: id, Spec: spec, CA: root, Epoch: 1,
 		Meta:       swarmnet.Meta{CreatedAt: now, UpdatedAt: now},
 		Tokens:     []swarmnet.JoinToken{NewJoinToken(swarmnet.RoleWorker), NewJoinToken(swarmnet.RoleManager)},
-		GossipKeys: []swarmnet.GossipKey{{ID: 1, Key: key}},
+		GossipKeys: []swarmnet.GossipKey{{ID: 1, Key: key}}, GossipKeyCreated: now,
 	}, nil
 }
 

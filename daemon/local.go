@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -46,6 +47,9 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	spec = clusterSpec(spec)
+	if err := limits.Cluster(spec).Check(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
 	if err := spec.Validate(); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}

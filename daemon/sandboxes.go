@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -21,6 +22,9 @@ import (
 func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRequest) (*pb.Sandbox, error) {
 	spec, err := wire.SandboxSpecFromProto(req.GetSpec())
 	if err != nil {
+		return nil, badRequest(err)
+	}
+	if err := limits.Sandbox(spec).Check(); err != nil {
 		return nil, badRequest(err)
 	}
 	if err := process.CheckSignal(spec.Task.StopSignal); err != nil {

@@ -42,9 +42,9 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 		return nil, s.m.rpcError(err)
 	}
 	cluster, _ := s.m.View().Cluster()
-	role, ok := ca.RoleOf(cluster, token)
-	if !ok {
-		return nil, status.Error(codes.PermissionDenied, "the join token is not valid: it was rotated, or mistyped; `swarmnet cluster join-token` on a manager prints the current one")
+	role, limited, err := checkToken(s.m.View(), token, id)
+	if err != nil {
+		return nil, err
 	}
 	if role == swarmnet.RoleManager {
 		if err := s.m.checkLevel(req.GetFeatureLevel(), cmp.Or(req.GetHostname(), string(id))); err != nil {
@@ -62,11 +62,11 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 		return nil, err
 	}
 	if _, known := s.m.View().Node(id); !known {
-		results, err := s.m.Propose(ctx, "node:"+string(id), state.CreateNode{Node: swarmnet.Node{
+		results, err := s.m.Propose(ctx, "node:"+string(id), joinCommand(limited, swarmnet.Node{
 			ID: id, Spec: swarmnet.NodeSpec{Role: role, Availability: availability}, Role: role,
 			Description: swarmnet.NodeDescription{Hostname: req.GetHostname()}, CertSerial: serial,
 			RootStage: cluster.CA.Stage,
-		}})
+		}))
 		if err != nil {
 			return nil, s.m.rpcError(err)
 		}

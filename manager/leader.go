@@ -65,6 +65,7 @@ func (m *Manager) beginTerm(ctx context.Context, term uint64) (end func() error)
 // plan runs the planners whenever the state has changed or a timer is due, and proposes their commands. It starts a new
 // plan only when the result of the previous one is known. leaderSince is the start of the term.
 func (m *Manager) plan(ctx context.Context, leaderSince time.Time) error {
+	var keys gossipKeySchedule
 	for ctx.Err() == nil {
 		changed := m.Changed()
 		view, now := m.View(), time.Now()
@@ -73,6 +74,7 @@ func (m *Manager) plan(ctx context.Context, leaderSince time.Time) error {
 			continue
 		}
 		plan := planner.Run(view, now, leaderSince)
+		keys.extend(&plan, view, now)
 		if len(plan.Commands) > 0 {
 			progress, err := m.proposePlan(ctx, plan.Commands)
 			if err != nil && ctx.Err() == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/limits"
 )
 
 // AdoptRequest asks for one endpoint in another program's network namespace.
@@ -47,6 +48,9 @@ func (r AdoptRequest) Validate() error {
 	case !reflect.DeepEqual(spec, possible):
 		return refuse(Invalid, "an adopted sandbox has no process and no restart policy: "+
 			"give only name, hostname, labels, name servers, network and ports")
+	}
+	if err := limits.Sandbox(spec).Check(); err != nil {
+		return invalid(err)
 	}
 	spec.Task.Command = []string{"none"} // the other rules are those of every sandbox
 	return invalid(spec.Validate())

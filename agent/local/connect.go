@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/limits"
 )
 
 // Connect adds an endpoint on another network to a sandbox.
@@ -68,6 +69,9 @@ func (s State) nameOf(id swarmnet.TaskID) string {
 // cluster.
 func (s State) attach(id swarmnet.TaskID, att swarmnet.NetworkAttachment, env Env) (State, error) {
 	sb := s.Sandboxes[id]
+	if err := limits.Attachments(sb.Spec.Networks...).Check(); err != nil {
+		return s, invalid(err)
+	}
 	interfaces := maps.Clone(sb.Interfaces)
 	sb.Interfaces = map[swarmnet.NetworkID]string{att.Network: freeInterface(interfaces)}
 	maps.Copy(sb.Interfaces, interfaces)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/ipam"
 )
 
@@ -42,6 +43,9 @@ func (s State) Predefine(env Env) State {
 
 // CreateNetwork creates a node-local network.
 func (s State) CreateNetwork(id swarmnet.NetworkID, spec swarmnet.NetworkSpec, env Env) (State, Network, error) {
+	if err := limits.Network(spec).Check(); err != nil {
+		return s, Network{}, invalid(err)
+	}
 	spec, d, err := normalise(spec)
 	if err != nil {
 		return s, Network{}, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -45,6 +46,9 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 		spec, err := wire.ClusterSpecFromProto(next.(*pb.ClusterSpec))
 		if err != nil {
 			return edit{}, malformed(err)
+		}
+		if err := limits.Cluster(spec).CheckUpdate(limits.Cluster(c.Spec)); err != nil {
+			return edit{}, status.Error(codes.InvalidArgument, err.Error())
 		}
 		cmd := state.UpdateCluster{Spec: spec}
 		if v.Level() >= state.SpecLevel {

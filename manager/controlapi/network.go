@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -21,6 +22,9 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 	spec, err := wire.NetworkSpecFromProto(req.GetSpec())
 	if err != nil {
 		return nil, malformed(err)
+	}
+	if err := limits.Network(spec).Check(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	if spec.Driver == "" {
 		spec.Driver = swarmnet.DriverOverlay

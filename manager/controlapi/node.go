@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -122,6 +123,9 @@ func (s *Server) UpdateNode(ctx context.Context, req *pb.UpdateNodeRequest) (*pb
 		spec, err := wire.NodeSpecFromProto(m)
 		if err != nil {
 			return nil, malformed(err)
+		}
+		if err := limits.Node(spec).CheckUpdate(limits.Node(n.Spec)); err != nil {
+			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 		return state.UpdateNode{ID: n.ID, Spec: spec, Version: basis(req.GetVersion(), n.Meta.Updated, m, req.GetSpec())}, nil
 	})

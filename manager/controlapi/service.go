@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -26,6 +27,13 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 	spec, err := wire.ServiceSpecFromProto(m)
 	if err != nil {
 		return spec, malformed(err)
+	}
+	var before limits.Sizes
+	if old != nil {
+		before = limits.Service(*old)
+	}
+	if err := limits.Service(spec).CheckUpdate(before); err != nil {
+		return spec, status.Error(codes.InvalidArgument, err.Error())
 	}
 	if h := spec.Task.Health; h != nil && (old == nil || !reflect.DeepEqual(h, old.Task.Health)) {
 		full := h.WithDefaults()

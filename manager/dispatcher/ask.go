@@ -2,6 +2,9 @@ package dispatcher
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -14,10 +17,14 @@ import (
 // askTimeout limits the time for an agent's answer.
 const askTimeout = 10 * time.Second
 
+// maxQuestions limits the open questions to one agent, which answers each in a goroutine.
+const maxQuestions = 1024
+
 // asked is a question without an answer yet.
 type asked struct {
-	q      *pb.Question
-	answer chan *pb.Answer // has capacity for the only answer
+	q         *pb.Question
+	answer    chan *pb.Answer // has capacity for the only answer
+	abandoned atomic.Bool     // its caller no longer waits
 }
 
 // Diff makes a node compare its kernel state with the desired state. This manager must hold the node's session.
@@ -42,7 +49,8 @@ func (s *Server) ask(ctx context.Context, node swarmnet.NodeID, q *pb.Question) 
 	if ss == nil || ss.questions == nil {
 		return nil, gone
 	}
-	x := &asked{q, make(chan *pb.Answer, 1)}
+	x := &asked{q: q, answer: make(chan *pb.Answer, 1)}
+	defer x.abandoned.Store(true)
 	select {
 	case ss.questions <- x:
 	case <-ss.done:
@@ -65,6 +73,12 @@ func (s *Server) ask(ctx context.Context, node swarmnet.NodeID, q *pb.Question) 
 
 // put sends a question and remembers its caller. Only the goroutine that serves the session may call put and answered.
 func (ss *session) put(x *asked) error {
+	maps.DeleteFunc(ss.waiting, func(_ uint64, x *asked) bool { return x.abandoned.Load() })
+	if len(ss.waiting) >= maxQuestions {
+		why := fmt.Sprintf("it has %d open questions, and more are not possible: try again", maxQuestions)
+		x.answer <- &pb.Answer{What: &pb.Answer_Error{Error: why}}
+		return nil
+	}
 	ss.lastQuestion++
 	x.q.Id = ss.lastQuestion
 	if ss.waiting == nil {

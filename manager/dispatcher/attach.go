@@ -2,12 +2,14 @@ package dispatcher
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -33,6 +35,9 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 		return nil, err
 	}
 	a.Network = n.ID
+	if err := checkAttachments(s.cfg.Backend.View(), swarmnet.TaskID(req.GetSandbox()), a); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
 	node := rpcauth.Peer(ctx).Node
 	results, err := s.cfg.Backend.Propose(ctx, "node:"+string(node), state.CreateAttachment{
 		Sandbox: swarmnet.TaskID(req.GetSandbox()), Name: req.GetName(), Node: node, Attachment: a, Service: req.GetService(),
@@ -50,6 +55,15 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 		}
 	}
 	return nil, status.Error(codes.Aborted, "the sandbox was detached meanwhile: try again")
+}
+
+// checkAttachments returns an error if an attachment would take a task or sandbox above its limits.
+func checkAttachments(v *state.State, id swarmnet.TaskID, a swarmnet.NetworkAttachment) error {
+	t, _ := v.Task(id)
+	all := slices.Concat(t.Networks, t.Connected)
+	before := limits.Attachments(all...)
+	all = slices.DeleteFunc(all, func(o swarmnet.NetworkAttachment) bool { return o.Network == a.Network })
+	return limits.Attachments(append(all, a)...).CheckUpdate(before)
 }
 
 // allocated finds a network. If the network has no subnet yet, allocated waits for it, because users attach to a new

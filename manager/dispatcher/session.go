@@ -97,9 +97,6 @@ const missedHeartbeats = 3
 func (ss *session) serve(ctx context.Context) error {
 	backend := ss.server.cfg.Backend
 	changed := backend.Changed()
-	if err := ss.feed.Check(ss.view()); err != nil {
-		return err
-	}
 	if err := ss.sendComplete(); err != nil {
 		return err
 	}
@@ -163,7 +160,11 @@ func (ss *session) receive(m *pb.AgentMessage) error {
 func (ss *session) view() *state.State { return ss.server.cfg.Backend.View() }
 
 func (ss *session) sendComplete() error {
-	m := &pb.ManagerMessage_Complete{Complete: wire.AssignmentSetToProto(ss.feed.Complete(ss.view()))}
+	view := ss.view()
+	if err := ss.feed.Check(view); err != nil { // a removed node must not get the next gossip key
+		return err
+	}
+	m := &pb.ManagerMessage_Complete{Complete: wire.AssignmentSetToProto(ss.feed.Complete(view))}
 	return ss.stream.Send(&pb.ManagerMessage{Message: m})
 }
 

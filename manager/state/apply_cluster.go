@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -37,6 +38,9 @@ func (c UpdateCluster) apply(x *tx) *Rejection {
 	if r := x.changeEncryption(c.Spec); r != nil {
 		return r
 	}
+	if c.Spec.Encryption.KeyGeneration != v.Spec.Encryption.KeyGeneration {
+		v.GossipKeyCreated = time.Time{}
+	}
 	v.Spec = c.Spec
 	x.putCluster(v)
 	return nil
@@ -54,19 +58,21 @@ func (c SetTokens) apply(x *tx) *Rejection {
 	return nil
 }
 
-func (c SetGossipKeys) apply(x *tx) *Rejection {
-	for i, k := range c.Keys {
+func (c SetGossipKeys) apply(x *tx) *Rejection { return x.putGossipKeys(x.s.cluster.v, c.Keys) }
+
+// putGossipKeys checks keys, and stores the cluster v with them.
+func (x *tx) putGossipKeys(v swarmnet.Cluster, keys []swarmnet.GossipKey) *Rejection {
+	for i, k := range keys {
 		if len(k.Key) != 32 {
 			return reject(InvalidArgument, "gossip key %d has %d octets: 32 are wanted", k.ID, len(k.Key))
 		}
-		for _, o := range c.Keys[:i] {
+		for _, o := range keys[:i] {
 			if o.ID == k.ID || bytes.Equal(o.Key, k.Key) {
 				return reject(InvalidArgument, "gossip key %d is named twice", k.ID)
 			}
 		}
 	}
-	v := x.s.cluster.v
-	v.GossipKeys = c.Keys
+	v.GossipKeys = keys
 	x.putCluster(v)
 	return nil
 }

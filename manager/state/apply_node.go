@@ -222,5 +222,6 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 	}
 	x.deleteNode(n.ID)
 	x.rotateTunnelKeys()
+	x.expireGossipKeys()
 	return nil
 }

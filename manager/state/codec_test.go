@@ -34,6 +34,10 @@ func everyCommand() []Command {
 		UpdateCluster{Spec: spec},
 		SetTokens{[]swarmnet.JoinToken{{Role: swarmnet.RoleManager, SecretHash: []byte{1}, Secret: "s"}}},
 		SetUnlockKey{"key"},
+		CreateToken{swarmnet.LimitedToken{ID: "t", SecretHash: []byte{1}, MaxUses: 2}},
+		UseToken{"t", swarmnet.Node{ID: node}},
+		RemoveToken{"t"},
+		AdvanceGossipKeys{bytes.Repeat([]byte{8}, 32)},
 		SetGossipKeys{[]swarmnet.GossipKey{{ID: 1, Key: bytes.Repeat([]byte{7}, 32)}}},
 		RaiseLevel{2},
 		CreateNode{swarmnet.Node{ID: node, Spec: swarmnet.NodeSpec{Name: "n", Role: swarmnet.RoleManager}}},
@@ -87,7 +91,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 44 {
+	if len(seen) != len(in.Commands) || len(seen) != 48 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

@@ -26,6 +26,16 @@ type (
 	SetTokens struct{ Tokens []swarmnet.JoinToken }
 	// SetGossipKeys replaces the keys of the gossip protocol.
 	SetGossipKeys struct{ Keys []swarmnet.GossipKey }
+	// AdvanceGossipKeys moves each gossip key to its next stage, and adds NewKey unless that is empty.
+	AdvanceGossipKeys struct{ NewKey []byte }
+	// CreateToken adds a limited join token, and deletes the records of old ones that have ended.
+	CreateToken struct{ Token swarmnet.LimitedToken }
+	RemoveToken struct{ ID string }
+	// UseToken is CreateNode that counts as one use of a limited join token.
+	UseToken struct {
+		ID   string
+		Node swarmnet.Node
+	}
 	// RaiseLevel raises the feature level. It is proposed when all managers support the new level.
 	RaiseLevel struct{ Level uint32 }
 )

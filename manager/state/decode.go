@@ -90,6 +90,14 @@ func (d *decoding) command(m *pb.Command) Command {
 		return SetUnlockKey{c.SetUnlockKey}
 	case *pb.Command_SetTokens:
 		return SetTokens{d.cluster(&pb.Cluster{Tokens: c.SetTokens.GetTokens()}).Tokens}
+	case *pb.Command_CreateToken:
+		return CreateToken{got[swarmnet.LimitedToken](d)(wire.LimitedTokenFromProto(c.CreateToken))}
+	case *pb.Command_RemoveToken:
+		return RemoveToken{c.RemoveToken}
+	case *pb.Command_UseToken:
+		return UseToken{c.UseToken.GetId(), got[swarmnet.Node](d)(wire.NodeFromProto(c.UseToken.GetNode()))}
+	case *pb.Command_AdvanceGossipKeys:
+		return AdvanceGossipKeys{c.AdvanceGossipKeys}
 	case *pb.Command_SetGossipKeys:
 		return SetGossipKeys{d.cluster(&pb.Cluster{GossipKeys: c.SetGossipKeys.GetKeys()}).GossipKeys}
 	case *pb.Command_RaiseLevel:

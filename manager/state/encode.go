@@ -96,6 +96,14 @@ func encodeCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_SetUnlockKey{SetUnlockKey: c.Key}
 	case SetTokens:
 		m.Command = &pb.Command_SetTokens{SetTokens: &pb.SetTokens{Tokens: wire.ClusterToProto(swarmnet.Cluster{Tokens: c.Tokens}).GetTokens()}}
+	case CreateToken:
+		m.Command = &pb.Command_CreateToken{CreateToken: wire.LimitedTokenToProto(c.Token)}
+	case RemoveToken:
+		m.Command = &pb.Command_RemoveToken{RemoveToken: c.ID}
+	case UseToken:
+		m.Command = &pb.Command_UseToken{UseToken: &pb.UseToken{Id: c.ID, Node: wire.NodeToProto(c.Node)}}
+	case AdvanceGossipKeys:
+		m.Command = &pb.Command_AdvanceGossipKeys{AdvanceGossipKeys: c.NewKey}
 	case SetGossipKeys:
 		m.Command = &pb.Command_SetGossipKeys{SetGossipKeys: &pb.SetGossipKeys{Keys: wire.ClusterToProto(swarmnet.Cluster{GossipKeys: c.Keys}).GetGossipKeys()}}
 	case RaiseLevel:

@@ -50,6 +50,25 @@ func (d *decoder) encryption(m *pb.Encryption) swarmnet.Encryption {
 	}
 }
 
+func LimitedTokenToProto(t swarmnet.LimitedToken) *pb.LimitedToken {
+	return &pb.LimitedToken{
+		Id: t.ID, Role: RoleToProto(t.Role), SecretHash: octets(t.SecretHash), Digest: t.Digest,
+		Created: timeTo(t.Created), Expires: timeTo(t.Expires), MaxUses: t.MaxUses, Uses: t.Uses,
+	}
+}
+
+func LimitedTokenFromProto(m *pb.LimitedToken) (swarmnet.LimitedToken, error) {
+	return decode((*decoder).limitedToken, m)
+}
+
+func (d *decoder) limitedToken(m *pb.LimitedToken) swarmnet.LimitedToken {
+	return swarmnet.LimitedToken{
+		ID: m.GetId(), Role: d.role(m.GetRole()), SecretHash: octets(m.GetSecretHash()), Digest: m.GetDigest(),
+		Created: d.time("created", m.GetCreated()), Expires: d.time("expires", m.GetExpires()),
+		MaxUses: m.GetMaxUses(), Uses: m.GetUses(),
+	}
+}
+
 func gossipKeyTo(k swarmnet.GossipKey) *pb.GossipKey {
 	return &pb.GossipKey{Id: k.ID, Key: octets(k.Key)}
 }
@@ -65,6 +84,7 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 		Id: string(c.ID), Meta: metaTo(c.Meta), Spec: ClusterSpecToProto(c.Spec),
 		Autolock: c.Autolock, UnlockKeys: words(c.UnlockKeys),
 		UnlistedCertsRevoked: c.UnlistedCertsRevoked,
+		LimitedTokens:        each(c.LimitedTokens, LimitedTokenToProto), GossipKeyCreated: timeTo(c.GossipKeyCreated),
 		Tokens: each(c.Tokens, func(t swarmnet.JoinToken) *pb.JoinToken {
 			return &pb.JoinToken{Role: RoleToProto(t.Role), SecretHash: octets(t.SecretHash), Secret: t.Secret}
 		}),
@@ -78,6 +98,7 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 func RedactedClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 	c.Tokens, c.GossipKeys, c.CA.RootKey = nil, nil, nil
 	c.UnlockKeys = nil
+	c.LimitedTokens = nil
 	return ClusterToProto(c)
 }
 
@@ -88,6 +109,8 @@ func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
 		ID: swarmnet.ClusterID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.clusterSpec(m.GetSpec()),
 		Autolock: m.GetAutolock(), UnlockKeys: words(m.GetUnlockKeys()),
 		UnlistedCertsRevoked: m.GetUnlistedCertsRevoked(),
+		LimitedTokens:        decodeEach(d, m.GetLimitedTokens(), (*decoder).limitedToken),
+		GossipKeyCreated:     d.time("gossip_key_created", m.GetGossipKeyCreated()),
 		Tokens: each(m.GetTokens(), func(t *pb.JoinToken) swarmnet.JoinToken {
 			return swarmnet.JoinToken{Role: d.role(t.GetRole()), SecretHash: octets(t.GetSecretHash()), Secret: t.GetSecret()}
 		}),

@@ -105,6 +105,10 @@ type Command struct {
 	//	*Command_UpdateCluster
 	//	*Command_SetTokens
 	//	*Command_SetGossipKeys
+	//	*Command_AdvanceGossipKeys
+	//	*Command_CreateToken
+	//	*Command_RemoveToken
+	//	*Command_UseToken
 	//	*Command_RaiseLevel
 	//	*Command_UpdateClusterVersion
 	//	*Command_SetUnlockKey
@@ -220,6 +224,42 @@ func (x *Command) GetSetGossipKeys() *SetGossipKeys {
 	if x != nil {
 		if x, ok := x.Command.(*Command_SetGossipKeys); ok {
 			return x.SetGossipKeys
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAdvanceGossipKeys() []byte {
+	if x != nil {
+		if x, ok := x.Command.(*Command_AdvanceGossipKeys); ok {
+			return x.AdvanceGossipKeys
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCreateToken() *LimitedToken {
+	if x != nil {
+		if x, ok := x.Command.(*Command_CreateToken); ok {
+			return x.CreateToken
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveToken() string {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RemoveToken); ok {
+			return x.RemoveToken
+		}
+	}
+	return ""
+}
+
+func (x *Command) GetUseToken() *UseToken {
+	if x != nil {
+		if x, ok := x.Command.(*Command_UseToken); ok {
+			return x.UseToken
 		}
 	}
 	return nil
@@ -623,6 +663,23 @@ type Command_SetGossipKeys struct {
 	SetGossipKeys *SetGossipKeys `protobuf:"bytes,4,opt,name=set_gossip_keys,json=setGossipKeys,proto3,oneof"`
 }
 
+type Command_AdvanceGossipKeys struct {
+	// The key to add, or none.
+	AdvanceGossipKeys []byte `protobuf:"bytes,80,opt,name=advance_gossip_keys,json=advanceGossipKeys,proto3,oneof"`
+}
+
+type Command_CreateToken struct {
+	CreateToken *LimitedToken `protobuf:"bytes,81,opt,name=create_token,json=createToken,proto3,oneof"`
+}
+
+type Command_RemoveToken struct {
+	RemoveToken string `protobuf:"bytes,82,opt,name=remove_token,json=removeToken,proto3,oneof"`
+}
+
+type Command_UseToken struct {
+	UseToken *UseToken `protobuf:"bytes,83,opt,name=use_token,json=useToken,proto3,oneof"`
+}
+
 type Command_RaiseLevel struct {
 	// New feature level of the cluster. It is written only if all managers support that level.
 	RaiseLevel uint32 `protobuf:"varint,5,opt,name=raise_level,json=raiseLevel,proto3,oneof"`
@@ -803,6 +860,14 @@ func (*Command_UpdateCluster) isCommand_Command() {}
 func (*Command_SetTokens) isCommand_Command() {}
 
 func (*Command_SetGossipKeys) isCommand_Command() {}
+
+func (*Command_AdvanceGossipKeys) isCommand_Command() {}
+
+func (*Command_CreateToken) isCommand_Command() {}
+
+func (*Command_RemoveToken) isCommand_Command() {}
+
+func (*Command_UseToken) isCommand_Command() {}
 
 func (*Command_RaiseLevel) isCommand_Command() {}
 
@@ -985,6 +1050,58 @@ func (x *SetTokens) GetTokens() []*JoinToken {
 	return nil
 }
 
+type UseToken struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Node          *Node                  `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UseToken) Reset() {
+	*x = UseToken{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UseToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UseToken) ProtoMessage() {}
+
+func (x *UseToken) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
+func (*UseToken) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *UseToken) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UseToken) GetNode() *Node {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
 type SetGossipKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Keys          []*GossipKey           `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
@@ -994,7 +1111,7 @@ type SetGossipKeys struct {
 
 func (x *SetGossipKeys) Reset() {
 	*x = SetGossipKeys{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1123,7 @@ func (x *SetGossipKeys) String() string {
 func (*SetGossipKeys) ProtoMessage() {}
 
 func (x *SetGossipKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1136,7 @@ func (x *SetGossipKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGossipKeys.ProtoReflect.Descriptor instead.
 func (*SetGossipKeys) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SetGossipKeys) GetKeys() []*GossipKey {
@@ -1041,7 +1158,7 @@ type UpdateNode struct {
 
 func (x *UpdateNode) Reset() {
 	*x = UpdateNode{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +1170,7 @@ func (x *UpdateNode) String() string {
 func (*UpdateNode) ProtoMessage() {}
 
 func (x *UpdateNode) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +1183,7 @@ func (x *UpdateNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNode.ProtoReflect.Descriptor instead.
 func (*UpdateNode) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UpdateNode) GetId() string {
@@ -1100,7 +1217,7 @@ type SetNodeRole struct {
 
 func (x *SetNodeRole) Reset() {
 	*x = SetNodeRole{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1112,7 +1229,7 @@ func (x *SetNodeRole) String() string {
 func (*SetNodeRole) ProtoMessage() {}
 
 func (x *SetNodeRole) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1125,7 +1242,7 @@ func (x *SetNodeRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeRole.ProtoReflect.Descriptor instead.
 func (*SetNodeRole) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SetNodeRole) GetId() string {
@@ -1154,7 +1271,7 @@ type SetNodeCert struct {
 
 func (x *SetNodeCert) Reset() {
 	*x = SetNodeCert{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1283,7 @@ func (x *SetNodeCert) String() string {
 func (*SetNodeCert) ProtoMessage() {}
 
 func (x *SetNodeCert) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1296,7 @@ func (x *SetNodeCert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeCert.ProtoReflect.Descriptor instead.
 func (*SetNodeCert) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SetNodeCert) GetId() string {
@@ -1220,7 +1337,7 @@ type BeginRootRotation struct {
 
 func (x *BeginRootRotation) Reset() {
 	*x = BeginRootRotation{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1349,7 @@ func (x *BeginRootRotation) String() string {
 func (*BeginRootRotation) ProtoMessage() {}
 
 func (x *BeginRootRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1362,7 @@ func (x *BeginRootRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRootRotation.ProtoReflect.Descriptor instead.
 func (*BeginRootRotation) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BeginRootRotation) GetCa() *CertificateAuthority {
@@ -1272,7 +1389,7 @@ type SetRaftID struct {
 
 func (x *SetRaftID) Reset() {
 	*x = SetRaftID{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1401,7 @@ func (x *SetRaftID) String() string {
 func (*SetRaftID) ProtoMessage() {}
 
 func (x *SetRaftID) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1414,7 @@ func (x *SetRaftID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRaftID.ProtoReflect.Descriptor instead.
 func (*SetRaftID) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SetRaftID) GetNode() string {
@@ -1324,7 +1441,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1453,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1466,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1380,7 +1497,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1509,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1522,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OpenSession) GetNode() string {
@@ -1447,7 +1564,7 @@ type CloseSession struct {
 
 func (x *CloseSession) Reset() {
 	*x = CloseSession{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1576,7 @@ func (x *CloseSession) String() string {
 func (*CloseSession) ProtoMessage() {}
 
 func (x *CloseSession) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1589,7 @@ func (x *CloseSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSession.ProtoReflect.Descriptor instead.
 func (*CloseSession) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CloseSession) GetNode() string {
@@ -1508,7 +1625,7 @@ type ReportPorts struct {
 
 func (x *ReportPorts) Reset() {
 	*x = ReportPorts{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1637,7 @@ func (x *ReportPorts) String() string {
 func (*ReportPorts) ProtoMessage() {}
 
 func (x *ReportPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1650,7 @@ func (x *ReportPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPorts.ProtoReflect.Descriptor instead.
 func (*ReportPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReportPorts) GetNode() string {
@@ -1574,7 +1691,7 @@ type MarkNodeDown struct {
 
 func (x *MarkNodeDown) Reset() {
 	*x = MarkNodeDown{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1703,7 @@ func (x *MarkNodeDown) String() string {
 func (*MarkNodeDown) ProtoMessage() {}
 
 func (x *MarkNodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1716,7 @@ func (x *MarkNodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNodeDown.ProtoReflect.Descriptor instead.
 func (*MarkNodeDown) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MarkNodeDown) GetNode() string {
@@ -1626,7 +1743,7 @@ type AllocateNodeIngress struct {
 
 func (x *AllocateNodeIngress) Reset() {
 	*x = AllocateNodeIngress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1755,7 @@ func (x *AllocateNodeIngress) String() string {
 func (*AllocateNodeIngress) ProtoMessage() {}
 
 func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1768,7 @@ func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNodeIngress.ProtoReflect.Descriptor instead.
 func (*AllocateNodeIngress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AllocateNodeIngress) GetNode() string {
@@ -1679,7 +1796,7 @@ type Acknowledge struct {
 
 func (x *Acknowledge) Reset() {
 	*x = Acknowledge{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1808,7 @@ func (x *Acknowledge) String() string {
 func (*Acknowledge) ProtoMessage() {}
 
 func (x *Acknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1821,7 @@ func (x *Acknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledge.ProtoReflect.Descriptor instead.
 func (*Acknowledge) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Acknowledge) GetNode() string {
@@ -1739,7 +1856,7 @@ type AllocateNetwork struct {
 
 func (x *AllocateNetwork) Reset() {
 	*x = AllocateNetwork{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1868,7 @@ func (x *AllocateNetwork) String() string {
 func (*AllocateNetwork) ProtoMessage() {}
 
 func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1881,7 @@ func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNetwork.ProtoReflect.Descriptor instead.
 func (*AllocateNetwork) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AllocateNetwork) GetId() string {
@@ -1800,7 +1917,7 @@ type UpdateService struct {
 
 func (x *UpdateService) Reset() {
 	*x = UpdateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1929,7 @@ func (x *UpdateService) String() string {
 func (*UpdateService) ProtoMessage() {}
 
 func (x *UpdateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1942,7 @@ func (x *UpdateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateService.ProtoReflect.Descriptor instead.
 func (*UpdateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpdateService) GetId() string {
@@ -1860,7 +1977,7 @@ type RollbackService struct {
 
 func (x *RollbackService) Reset() {
 	*x = RollbackService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +1989,7 @@ func (x *RollbackService) String() string {
 func (*RollbackService) ProtoMessage() {}
 
 func (x *RollbackService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2002,7 @@ func (x *RollbackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackService.ProtoReflect.Descriptor instead.
 func (*RollbackService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RollbackService) GetId() string {
@@ -1915,7 +2032,7 @@ type AllocateService struct {
 
 func (x *AllocateService) Reset() {
 	*x = AllocateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2044,7 @@ func (x *AllocateService) String() string {
 func (*AllocateService) ProtoMessage() {}
 
 func (x *AllocateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2057,7 @@ func (x *AllocateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateService.ProtoReflect.Descriptor instead.
 func (*AllocateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AllocateService) GetId() string {
@@ -1983,7 +2100,7 @@ type SetUpdateStatus struct {
 
 func (x *SetUpdateStatus) Reset() {
 	*x = SetUpdateStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1995,7 +2112,7 @@ func (x *SetUpdateStatus) String() string {
 func (*SetUpdateStatus) ProtoMessage() {}
 
 func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2008,7 +2125,7 @@ func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUpdateStatus.ProtoReflect.Descriptor instead.
 func (*SetUpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetUpdateStatus) GetId() string {
@@ -2042,7 +2159,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2171,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2184,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -2094,7 +2211,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2223,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2236,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -2148,7 +2265,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2277,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2290,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -2209,7 +2326,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2338,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2351,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -2275,7 +2392,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2404,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2417,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -2336,7 +2453,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2465,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2478,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -2426,7 +2543,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +2555,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +2568,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -2486,7 +2603,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2615,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2628,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -2544,7 +2661,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2556,7 +2673,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2569,7 +2686,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -2609,7 +2726,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2738,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2751,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -2702,7 +2819,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2831,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2844,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -2922,7 +3039,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3051,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3064,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -2993,7 +3110,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3122,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3135,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -3061,7 +3178,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3190,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3203,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -3122,7 +3239,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3251,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3264,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -3173,13 +3290,17 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xdc\x16\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xc1\x18\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
 	"\n" +
 	"set_tokens\x18\x03 \x01(\v2\x16.swarmnet.v1.SetTokensH\x00R\tsetTokens\x12D\n" +
-	"\x0fset_gossip_keys\x18\x04 \x01(\v2\x1a.swarmnet.v1.SetGossipKeysH\x00R\rsetGossipKeys\x12'\n" +
+	"\x0fset_gossip_keys\x18\x04 \x01(\v2\x1a.swarmnet.v1.SetGossipKeysH\x00R\rsetGossipKeys\x126\n" +
+	"\x13advance_gossip_keys\x18P \x01(\fB\x04\x90\xb5\x18\x03H\x00R\x11advanceGossipKeys\x12D\n" +
+	"\fcreate_token\x18Q \x01(\v2\x19.swarmnet.v1.LimitedTokenB\x04\x90\xb5\x18\x03H\x00R\vcreateToken\x12)\n" +
+	"\fremove_token\x18R \x01(\tB\x04\x90\xb5\x18\x03H\x00R\vremoveToken\x12:\n" +
+	"\tuse_token\x18S \x01(\v2\x15.swarmnet.v1.UseTokenB\x04\x90\xb5\x18\x03H\x00R\buseToken\x12'\n" +
 	"\vraise_level\x18\x05 \x01(\rB\x04\x90\xb5\x18\x01H\x00R\n" +
 	"raiseLevel\x12X\n" +
 	"\x16update_cluster_version\x18\x06 \x01(\v2\x1a.swarmnet.v1.UpdateClusterB\x04\x90\xb5\x18\x02H\x00R\x14updateClusterVersion\x12,\n" +
@@ -3236,7 +3357,10 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\";\n" +
 	"\tSetTokens\x12.\n" +
-	"\x06tokens\x18\x01 \x03(\v2\x16.swarmnet.v1.JoinTokenR\x06tokens\";\n" +
+	"\x06tokens\x18\x01 \x03(\v2\x16.swarmnet.v1.JoinTokenR\x06tokens\"A\n" +
+	"\bUseToken\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
+	"\x04node\x18\x02 \x01(\v2\x11.swarmnet.v1.NodeR\x04node\";\n" +
 	"\rSetGossipKeys\x12*\n" +
 	"\x04keys\x18\x01 \x03(\v2\x16.swarmnet.v1.GossipKeyR\x04keys\"a\n" +
 	"\n" +
@@ -3403,152 +3527,157 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
 	(*UpdateCluster)(nil),         // 2: swarmnet.v1.UpdateCluster
 	(*SetTokens)(nil),             // 3: swarmnet.v1.SetTokens
-	(*SetGossipKeys)(nil),         // 4: swarmnet.v1.SetGossipKeys
-	(*UpdateNode)(nil),            // 5: swarmnet.v1.UpdateNode
-	(*SetNodeRole)(nil),           // 6: swarmnet.v1.SetNodeRole
-	(*SetNodeCert)(nil),           // 7: swarmnet.v1.SetNodeCert
-	(*BeginRootRotation)(nil),     // 8: swarmnet.v1.BeginRootRotation
-	(*SetRaftID)(nil),             // 9: swarmnet.v1.SetRaftID
-	(*RemoveNode)(nil),            // 10: swarmnet.v1.RemoveNode
-	(*OpenSession)(nil),           // 11: swarmnet.v1.OpenSession
-	(*CloseSession)(nil),          // 12: swarmnet.v1.CloseSession
-	(*ReportPorts)(nil),           // 13: swarmnet.v1.ReportPorts
-	(*MarkNodeDown)(nil),          // 14: swarmnet.v1.MarkNodeDown
-	(*AllocateNodeIngress)(nil),   // 15: swarmnet.v1.AllocateNodeIngress
-	(*Acknowledge)(nil),           // 16: swarmnet.v1.Acknowledge
-	(*AllocateNetwork)(nil),       // 17: swarmnet.v1.AllocateNetwork
-	(*UpdateService)(nil),         // 18: swarmnet.v1.UpdateService
-	(*RollbackService)(nil),       // 19: swarmnet.v1.RollbackService
-	(*AllocateService)(nil),       // 20: swarmnet.v1.AllocateService
-	(*SetUpdateStatus)(nil),       // 21: swarmnet.v1.SetUpdateStatus
-	(*AllocateTask)(nil),          // 22: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 23: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 24: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 25: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 26: swarmnet.v1.SetTaskMessage
-	(*CreateAttachment)(nil),      // 27: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 28: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 29: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 30: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 31: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 32: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 33: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 34: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 35: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 36: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
-	(*Origin)(nil),                // 38: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 39: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 40: swarmnet.v1.ClusterSpec
-	(*Node)(nil),                  // 41: swarmnet.v1.Node
-	(*Network)(nil),               // 42: swarmnet.v1.Network
-	(*Service)(nil),               // 43: swarmnet.v1.Service
-	(*Task)(nil),                  // 44: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 45: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 46: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 47: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 48: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 49: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 50: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 51: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 52: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 53: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 54: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 55: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 56: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 57: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 58: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 59: swarmnet.v1.UpdateStatus
-	(*Endpoint)(nil),              // 60: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 61: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 62: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 63: swarmnet.v1.NetworkAttachment
+	(*UseToken)(nil),              // 4: swarmnet.v1.UseToken
+	(*SetGossipKeys)(nil),         // 5: swarmnet.v1.SetGossipKeys
+	(*UpdateNode)(nil),            // 6: swarmnet.v1.UpdateNode
+	(*SetNodeRole)(nil),           // 7: swarmnet.v1.SetNodeRole
+	(*SetNodeCert)(nil),           // 8: swarmnet.v1.SetNodeCert
+	(*BeginRootRotation)(nil),     // 9: swarmnet.v1.BeginRootRotation
+	(*SetRaftID)(nil),             // 10: swarmnet.v1.SetRaftID
+	(*RemoveNode)(nil),            // 11: swarmnet.v1.RemoveNode
+	(*OpenSession)(nil),           // 12: swarmnet.v1.OpenSession
+	(*CloseSession)(nil),          // 13: swarmnet.v1.CloseSession
+	(*ReportPorts)(nil),           // 14: swarmnet.v1.ReportPorts
+	(*MarkNodeDown)(nil),          // 15: swarmnet.v1.MarkNodeDown
+	(*AllocateNodeIngress)(nil),   // 16: swarmnet.v1.AllocateNodeIngress
+	(*Acknowledge)(nil),           // 17: swarmnet.v1.Acknowledge
+	(*AllocateNetwork)(nil),       // 18: swarmnet.v1.AllocateNetwork
+	(*UpdateService)(nil),         // 19: swarmnet.v1.UpdateService
+	(*RollbackService)(nil),       // 20: swarmnet.v1.RollbackService
+	(*AllocateService)(nil),       // 21: swarmnet.v1.AllocateService
+	(*SetUpdateStatus)(nil),       // 22: swarmnet.v1.SetUpdateStatus
+	(*AllocateTask)(nil),          // 23: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 24: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 25: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 26: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 27: swarmnet.v1.SetTaskMessage
+	(*CreateAttachment)(nil),      // 28: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 29: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 30: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 31: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 32: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 33: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 34: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 35: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 36: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 37: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 38: google.protobuf.Timestamp
+	(*Origin)(nil),                // 39: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 40: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 41: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 42: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 43: swarmnet.v1.Node
+	(*Network)(nil),               // 44: swarmnet.v1.Network
+	(*Service)(nil),               // 45: swarmnet.v1.Service
+	(*Task)(nil),                  // 46: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 47: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 48: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 49: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 50: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 51: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 52: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 53: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 54: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 55: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 56: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 57: swarmnet.v1.Subnet
+	(*ServiceSpec)(nil),           // 58: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 59: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 60: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 61: swarmnet.v1.UpdateStatus
+	(*Endpoint)(nil),              // 62: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 63: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 64: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 65: swarmnet.v1.NetworkAttachment
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	37, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	38, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	38, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	39, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	40, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	39, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	40, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	41, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
-	4,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	2,  // 7: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	41, // 8: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
-	5,  // 9: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
-	6,  // 10: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
-	7,  // 11: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
-	9,  // 12: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
-	10, // 13: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
-	11, // 14: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
-	12, // 15: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
-	14, // 16: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
-	15, // 17: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
-	16, // 18: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
-	13, // 19: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
-	42, // 20: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
-	17, // 21: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	43, // 22: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
-	18, // 23: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	19, // 24: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	20, // 25: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	21, // 26: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	44, // 27: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	22, // 28: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	23, // 29: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	24, // 30: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	25, // 31: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	26, // 32: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	27, // 33: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	28, // 34: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	29, // 35: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	45, // 36: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	8,  // 37: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	40, // 38: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	46, // 39: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	47, // 40: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	48, // 41: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	49, // 42: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	49, // 43: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	50, // 44: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	46, // 45: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	51, // 46: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	52, // 47: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	53, // 48: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	37, // 49: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	54, // 50: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	55, // 51: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	56, // 52: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	57, // 53: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	58, // 54: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	59, // 55: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	60, // 56: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	61, // 57: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	62, // 58: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	63, // 59: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	31, // 60: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	33, // 61: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	39, // 62: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	41, // 63: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	42, // 64: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	43, // 65: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	44, // 66: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	60, // 67: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	34, // 68: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	35, // 69: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	36, // 70: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	45, // 71: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	30, // 72: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	73, // [73:73] is the sub-list for method output_type
-	73, // [73:73] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	5,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
+	42, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	4,  // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
+	2,  // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
+	43, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	6,  // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
+	7,  // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
+	8,  // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
+	10, // 14: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
+	11, // 15: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
+	12, // 16: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
+	13, // 17: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
+	15, // 18: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
+	16, // 19: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
+	17, // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
+	14, // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
+	44, // 22: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	18, // 23: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
+	45, // 24: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	19, // 25: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
+	20, // 26: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	21, // 27: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	22, // 28: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	46, // 29: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	23, // 30: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	24, // 31: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	25, // 32: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	26, // 33: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	27, // 34: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	28, // 35: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	29, // 36: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	30, // 37: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	47, // 38: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,  // 39: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	41, // 40: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	48, // 41: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	43, // 42: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	49, // 43: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	50, // 44: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	51, // 45: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	51, // 46: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	52, // 47: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	48, // 48: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	53, // 49: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	54, // 50: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	55, // 51: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	38, // 52: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	56, // 53: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	57, // 54: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	58, // 55: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	59, // 56: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	60, // 57: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	61, // 58: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	62, // 59: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	63, // 60: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	64, // 61: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	65, // 62: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	32, // 63: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	34, // 64: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	40, // 65: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	43, // 66: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	44, // 67: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	45, // 68: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	46, // 69: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	62, // 70: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	35, // 71: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	36, // 72: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	37, // 73: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	47, // 74: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	31, // 75: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	76, // [76:76] is the sub-list for method output_type
+	76, // [76:76] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -3564,6 +3693,10 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_UpdateCluster)(nil),
 		(*Command_SetTokens)(nil),
 		(*Command_SetGossipKeys)(nil),
+		(*Command_AdvanceGossipKeys)(nil),
+		(*Command_CreateToken)(nil),
+		(*Command_RemoveToken)(nil),
+		(*Command_UseToken)(nil),
 		(*Command_RaiseLevel)(nil),
 		(*Command_UpdateClusterVersion)(nil),
 		(*Command_SetUnlockKey)(nil),
@@ -3607,7 +3740,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[32].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[33].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -3626,7 +3759,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -170,6 +170,250 @@ func (x *UpdateClusterRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
 	return nil
 }
 
+// CreateJoinTokenRequest needs a lifetime, a number of uses, or both.
+type CreateJoinTokenRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Role of the nodes that join with the token. Required.
+	Role Role `protobuf:"varint,1,opt,name=role,proto3,enum=swarmnet.v1.Role" json:"role,omitempty"`
+	// Time until the token ends. Absent: it does not end.
+	Lifetime *durationpb.Duration `protobuf:"bytes,2,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
+	// Number of nodes that may join with it. 0: any number.
+	MaxUses       uint32 `protobuf:"varint,3,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateJoinTokenRequest) Reset() {
+	*x = CreateJoinTokenRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateJoinTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateJoinTokenRequest) ProtoMessage() {}
+
+func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateJoinTokenRequest.ProtoReflect.Descriptor instead.
+func (*CreateJoinTokenRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *CreateJoinTokenRequest) GetRole() Role {
+	if x != nil {
+		return x.Role
+	}
+	return Role_ROLE_UNSPECIFIED
+}
+
+func (x *CreateJoinTokenRequest) GetLifetime() *durationpb.Duration {
+	if x != nil {
+		return x.Lifetime
+	}
+	return nil
+}
+
+func (x *CreateJoinTokenRequest) GetMaxUses() uint32 {
+	if x != nil {
+		return x.MaxUses
+	}
+	return 0
+}
+
+type CreateJoinTokenResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The join token. It cannot be read again.
+	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// Its record.
+	Record        *LimitedToken `protobuf:"bytes,2,opt,name=record,proto3" json:"record,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateJoinTokenResponse) Reset() {
+	*x = CreateJoinTokenResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateJoinTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateJoinTokenResponse) ProtoMessage() {}
+
+func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateJoinTokenResponse.ProtoReflect.Descriptor instead.
+func (*CreateJoinTokenResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CreateJoinTokenResponse) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *CreateJoinTokenResponse) GetRecord() *LimitedToken {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+type ListJoinTokensRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListJoinTokensRequest) Reset() {
+	*x = ListJoinTokensRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListJoinTokensRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListJoinTokensRequest) ProtoMessage() {}
+
+func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListJoinTokensRequest.ProtoReflect.Descriptor instead.
+func (*ListJoinTokensRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{5}
+}
+
+type ListJoinTokensResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The records, oldest first.
+	Tokens []*LimitedToken `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	// Reason why a token is no longer valid, by its id: "used up", "expired" or "of a former root".
+	Ended         map[string]string `protobuf:"bytes,2,rep,name=ended,proto3" json:"ended,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListJoinTokensResponse) Reset() {
+	*x = ListJoinTokensResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListJoinTokensResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListJoinTokensResponse) ProtoMessage() {}
+
+func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListJoinTokensResponse.ProtoReflect.Descriptor instead.
+func (*ListJoinTokensResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListJoinTokensResponse) GetTokens() []*LimitedToken {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+func (x *ListJoinTokensResponse) GetEnded() map[string]string {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+type RemoveJoinTokenResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveJoinTokenResponse) Reset() {
+	*x = RemoveJoinTokenResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveJoinTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveJoinTokenResponse) ProtoMessage() {}
+
+func (x *RemoveJoinTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveJoinTokenResponse.ProtoReflect.Descriptor instead.
+func (*RemoveJoinTokenResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{7}
+}
+
 type GetJoinTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Role of the nodes that join with the token. Required.
@@ -182,7 +426,7 @@ type GetJoinTokenRequest struct {
 
 func (x *GetJoinTokenRequest) Reset() {
 	*x = GetJoinTokenRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -194,7 +438,7 @@ func (x *GetJoinTokenRequest) String() string {
 func (*GetJoinTokenRequest) ProtoMessage() {}
 
 func (x *GetJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -207,7 +451,7 @@ func (x *GetJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*GetJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetJoinTokenRequest) GetRole() Role {
@@ -234,7 +478,7 @@ type GetJoinTokenResponse struct {
 
 func (x *GetJoinTokenResponse) Reset() {
 	*x = GetJoinTokenResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -246,7 +490,7 @@ func (x *GetJoinTokenResponse) String() string {
 func (*GetJoinTokenResponse) ProtoMessage() {}
 
 func (x *GetJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -259,7 +503,7 @@ func (x *GetJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*GetJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetJoinTokenResponse) GetToken() string {
@@ -294,7 +538,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -306,7 +550,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -319,7 +563,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -397,7 +641,7 @@ type ManagerStatus struct {
 
 func (x *ManagerStatus) Reset() {
 	*x = ManagerStatus{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -409,7 +653,7 @@ func (x *ManagerStatus) String() string {
 func (*ManagerStatus) ProtoMessage() {}
 
 func (x *ManagerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -422,7 +666,7 @@ func (x *ManagerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerStatus.ProtoReflect.Descriptor instead.
 func (*ManagerStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ManagerStatus) GetNode() string {
@@ -476,7 +720,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +732,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +745,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -548,7 +792,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +804,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +817,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateNodeRequest) GetRef() string {
@@ -616,7 +860,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +872,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +885,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveNodeRequest) GetRef() string {
@@ -666,7 +910,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +922,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +935,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 type CreateNetworkRequest struct {
@@ -704,7 +948,7 @@ type CreateNetworkRequest struct {
 
 func (x *CreateNetworkRequest) Reset() {
 	*x = CreateNetworkRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -716,7 +960,7 @@ func (x *CreateNetworkRequest) String() string {
 func (*CreateNetworkRequest) ProtoMessage() {}
 
 func (x *CreateNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -729,7 +973,7 @@ func (x *CreateNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNetworkRequest.ProtoReflect.Descriptor instead.
 func (*CreateNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CreateNetworkRequest) GetSpec() *NetworkSpec {
@@ -758,7 +1002,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +1014,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +1027,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListNetworksRequest) GetPageSize() uint32 {
@@ -835,7 +1079,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +1091,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +1104,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*Network {
@@ -892,7 +1136,7 @@ type RemoveNetworkResponse struct {
 
 func (x *RemoveNetworkResponse) Reset() {
 	*x = RemoveNetworkResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1148,7 @@ func (x *RemoveNetworkResponse) String() string {
 func (*RemoveNetworkResponse) ProtoMessage() {}
 
 func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1161,7 @@ func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNetworkResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNetworkResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 type CreateServiceRequest struct {
@@ -930,7 +1174,7 @@ type CreateServiceRequest struct {
 
 func (x *CreateServiceRequest) Reset() {
 	*x = CreateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1186,7 @@ func (x *CreateServiceRequest) String() string {
 func (*CreateServiceRequest) ProtoMessage() {}
 
 func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1199,7 @@ func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateServiceRequest.ProtoReflect.Descriptor instead.
 func (*CreateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateServiceRequest) GetSpec() *ServiceSpec {
@@ -982,7 +1226,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1238,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1251,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UpdateServiceRequest) GetRef() string {
@@ -1059,7 +1303,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1071,7 +1315,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1084,7 +1328,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -1143,7 +1387,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1399,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1412,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListServicesResponse) GetServices() []*Service {
@@ -1204,7 +1448,7 @@ type WaitServiceRequest struct {
 
 func (x *WaitServiceRequest) Reset() {
 	*x = WaitServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1460,7 @@ func (x *WaitServiceRequest) String() string {
 func (*WaitServiceRequest) ProtoMessage() {}
 
 func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1473,7 @@ func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitServiceRequest.ProtoReflect.Descriptor instead.
 func (*WaitServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WaitServiceRequest) GetRef() string {
@@ -1254,7 +1498,7 @@ type RemoveServiceResponse struct {
 
 func (x *RemoveServiceResponse) Reset() {
 	*x = RemoveServiceResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1266,7 +1510,7 @@ func (x *RemoveServiceResponse) String() string {
 func (*RemoveServiceResponse) ProtoMessage() {}
 
 func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1279,7 +1523,7 @@ func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServiceResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 type ServiceLogsRequest struct {
@@ -1300,7 +1544,7 @@ type ServiceLogsRequest struct {
 
 func (x *ServiceLogsRequest) Reset() {
 	*x = ServiceLogsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1556,7 @@ func (x *ServiceLogsRequest) String() string {
 func (*ServiceLogsRequest) ProtoMessage() {}
 
 func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1569,7 @@ func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ServiceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServiceLogsRequest) GetService() string {
@@ -1388,7 +1632,7 @@ type ServiceLogLine struct {
 
 func (x *ServiceLogLine) Reset() {
 	*x = ServiceLogLine{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1644,7 @@ func (x *ServiceLogLine) String() string {
 func (*ServiceLogLine) ProtoMessage() {}
 
 func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1657,7 @@ func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogLine.ProtoReflect.Descriptor instead.
 func (*ServiceLogLine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ServiceLogLine) GetTask() string {
@@ -1500,7 +1744,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1756,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1769,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListTasksRequest) GetService() string {
@@ -1607,7 +1851,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1863,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +1876,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -1678,7 +1922,7 @@ type ListEndpointsRequest struct {
 
 func (x *ListEndpointsRequest) Reset() {
 	*x = ListEndpointsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1934,7 @@ func (x *ListEndpointsRequest) String() string {
 func (*ListEndpointsRequest) ProtoMessage() {}
 
 func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1947,7 @@ func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsRequest.ProtoReflect.Descriptor instead.
 func (*ListEndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListEndpointsRequest) GetNetwork() string {
@@ -1741,7 +1985,7 @@ type ListEndpointsResponse struct {
 
 func (x *ListEndpointsResponse) Reset() {
 	*x = ListEndpointsResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +1997,7 @@ func (x *ListEndpointsResponse) String() string {
 func (*ListEndpointsResponse) ProtoMessage() {}
 
 func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +2010,7 @@ func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsResponse.ProtoReflect.Descriptor instead.
 func (*ListEndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListEndpointsResponse) GetEndpoints() []*Endpoint {
@@ -1812,7 +2056,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1824,7 +2068,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1837,7 +2081,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *EventsRequest) GetSince() uint64 {
@@ -1919,7 +2163,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2175,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2188,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Event) GetRevision() uint64 {
@@ -2146,7 +2390,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2158,7 +2402,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2171,7 +2415,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FieldChange) GetField() string {
@@ -2207,7 +2451,23 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12;\n" +
 	"\vupdate_mask\x18\x03 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
-	"updateMask\"T\n" +
+	"updateMask\"\x91\x01\n" +
+	"\x16CreateJoinTokenRequest\x12%\n" +
+	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x125\n" +
+	"\blifetime\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12\x19\n" +
+	"\bmax_uses\x18\x03 \x01(\rR\amaxUses\"b\n" +
+	"\x17CreateJoinTokenResponse\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x121\n" +
+	"\x06record\x18\x02 \x01(\v2\x19.swarmnet.v1.LimitedTokenR\x06record\"\x17\n" +
+	"\x15ListJoinTokensRequest\"\xcb\x01\n" +
+	"\x16ListJoinTokensResponse\x121\n" +
+	"\x06tokens\x18\x01 \x03(\v2\x19.swarmnet.v1.LimitedTokenR\x06tokens\x12D\n" +
+	"\x05ended\x18\x02 \x03(\v2..swarmnet.v1.ListJoinTokensResponse.EndedEntryR\x05ended\x1a8\n" +
+	"\n" +
+	"EndedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x19\n" +
+	"\x17RemoveJoinTokenResponse\"T\n" +
 	"\x13GetJoinTokenRequest\x12%\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x16\n" +
 	"\x06rotate\x18\x02 \x01(\bR\x06rotate\",\n" +
@@ -2356,11 +2616,14 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\xf7\x0e\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\x96\x11\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
-	"\rUpdateCluster\x12!.swarmnet.v1.UpdateClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
+	"\rUpdateCluster\x12!.swarmnet.v1.UpdateClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\x05\x8a\xb5\x18\x01\x04\x12c\n" +
+	"\x0fCreateJoinToken\x12#.swarmnet.v1.CreateJoinTokenRequest\x1a$.swarmnet.v1.CreateJoinTokenResponse\"\x05\x8a\xb5\x18\x01\x04\x12`\n" +
+	"\x0eListJoinTokens\x12\".swarmnet.v1.ListJoinTokensRequest\x1a#.swarmnet.v1.ListJoinTokensResponse\"\x05\x8a\xb5\x18\x01\x04\x12V\n" +
+	"\x0fRemoveJoinToken\x12\x16.swarmnet.v1.ObjectRef\x1a$.swarmnet.v1.RemoveJoinTokenResponse\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
 	"\fGetJoinToken\x12 .swarmnet.v1.GetJoinTokenRequest\x1a!.swarmnet.v1.GetJoinTokenResponse\"\x05\x8a\xb5\x18\x01\x04\x12U\n" +
 	"\tListNodes\x12\x1d.swarmnet.v1.ListNodesRequest\x1a\x1e.swarmnet.v1.ListNodesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12?\n" +
 	"\aGetNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x11.swarmnet.v1.Node\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12F\n" +
@@ -2400,148 +2663,166 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_swarmnet_v1_control_proto_goTypes = []any{
-	(*ObjectRef)(nil),             // 0: swarmnet.v1.ObjectRef
-	(*GetClusterRequest)(nil),     // 1: swarmnet.v1.GetClusterRequest
-	(*UpdateClusterRequest)(nil),  // 2: swarmnet.v1.UpdateClusterRequest
-	(*GetJoinTokenRequest)(nil),   // 3: swarmnet.v1.GetJoinTokenRequest
-	(*GetJoinTokenResponse)(nil),  // 4: swarmnet.v1.GetJoinTokenResponse
-	(*ListNodesRequest)(nil),      // 5: swarmnet.v1.ListNodesRequest
-	(*ManagerStatus)(nil),         // 6: swarmnet.v1.ManagerStatus
-	(*ListNodesResponse)(nil),     // 7: swarmnet.v1.ListNodesResponse
-	(*UpdateNodeRequest)(nil),     // 8: swarmnet.v1.UpdateNodeRequest
-	(*RemoveNodeRequest)(nil),     // 9: swarmnet.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),    // 10: swarmnet.v1.RemoveNodeResponse
-	(*CreateNetworkRequest)(nil),  // 11: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),   // 12: swarmnet.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),  // 13: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil), // 14: swarmnet.v1.RemoveNetworkResponse
-	(*CreateServiceRequest)(nil),  // 15: swarmnet.v1.CreateServiceRequest
-	(*UpdateServiceRequest)(nil),  // 16: swarmnet.v1.UpdateServiceRequest
-	(*ListServicesRequest)(nil),   // 17: swarmnet.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),  // 18: swarmnet.v1.ListServicesResponse
-	(*WaitServiceRequest)(nil),    // 19: swarmnet.v1.WaitServiceRequest
-	(*RemoveServiceResponse)(nil), // 20: swarmnet.v1.RemoveServiceResponse
-	(*ServiceLogsRequest)(nil),    // 21: swarmnet.v1.ServiceLogsRequest
-	(*ServiceLogLine)(nil),        // 22: swarmnet.v1.ServiceLogLine
-	(*ListTasksRequest)(nil),      // 23: swarmnet.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),     // 24: swarmnet.v1.ListTasksResponse
-	(*ListEndpointsRequest)(nil),  // 25: swarmnet.v1.ListEndpointsRequest
-	(*ListEndpointsResponse)(nil), // 26: swarmnet.v1.ListEndpointsResponse
-	(*EventsRequest)(nil),         // 27: swarmnet.v1.EventsRequest
-	(*Event)(nil),                 // 28: swarmnet.v1.Event
-	(*FieldChange)(nil),           // 29: swarmnet.v1.FieldChange
-	(*ClusterSpec)(nil),           // 30: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil), // 31: google.protobuf.FieldMask
-	(Role)(0),                     // 32: swarmnet.v1.Role
-	(Availability)(0),             // 33: swarmnet.v1.Availability
-	(NodeState)(0),                // 34: swarmnet.v1.NodeState
-	(*Node)(nil),                  // 35: swarmnet.v1.Node
-	(*NodeSpec)(nil),              // 36: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),           // 37: swarmnet.v1.NetworkSpec
-	(*Network)(nil),               // 38: swarmnet.v1.Network
-	(*ServiceSpec)(nil),           // 39: swarmnet.v1.ServiceSpec
-	(ServiceMode)(0),              // 40: swarmnet.v1.ServiceMode
-	(*Service)(nil),               // 41: swarmnet.v1.Service
-	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
-	(DesiredState)(0),             // 44: swarmnet.v1.DesiredState
-	(TaskState)(0),                // 45: swarmnet.v1.TaskState
-	(*Task)(nil),                  // 46: swarmnet.v1.Task
-	(*Endpoint)(nil),              // 47: swarmnet.v1.Endpoint
-	(*Cluster)(nil),               // 48: swarmnet.v1.Cluster
-	(*Origin)(nil),                // 49: swarmnet.v1.Origin
-	(*NodeDiff)(nil),              // 50: swarmnet.v1.NodeDiff
+	(*ObjectRef)(nil),               // 0: swarmnet.v1.ObjectRef
+	(*GetClusterRequest)(nil),       // 1: swarmnet.v1.GetClusterRequest
+	(*UpdateClusterRequest)(nil),    // 2: swarmnet.v1.UpdateClusterRequest
+	(*CreateJoinTokenRequest)(nil),  // 3: swarmnet.v1.CreateJoinTokenRequest
+	(*CreateJoinTokenResponse)(nil), // 4: swarmnet.v1.CreateJoinTokenResponse
+	(*ListJoinTokensRequest)(nil),   // 5: swarmnet.v1.ListJoinTokensRequest
+	(*ListJoinTokensResponse)(nil),  // 6: swarmnet.v1.ListJoinTokensResponse
+	(*RemoveJoinTokenResponse)(nil), // 7: swarmnet.v1.RemoveJoinTokenResponse
+	(*GetJoinTokenRequest)(nil),     // 8: swarmnet.v1.GetJoinTokenRequest
+	(*GetJoinTokenResponse)(nil),    // 9: swarmnet.v1.GetJoinTokenResponse
+	(*ListNodesRequest)(nil),        // 10: swarmnet.v1.ListNodesRequest
+	(*ManagerStatus)(nil),           // 11: swarmnet.v1.ManagerStatus
+	(*ListNodesResponse)(nil),       // 12: swarmnet.v1.ListNodesResponse
+	(*UpdateNodeRequest)(nil),       // 13: swarmnet.v1.UpdateNodeRequest
+	(*RemoveNodeRequest)(nil),       // 14: swarmnet.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),      // 15: swarmnet.v1.RemoveNodeResponse
+	(*CreateNetworkRequest)(nil),    // 16: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),     // 17: swarmnet.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),    // 18: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),   // 19: swarmnet.v1.RemoveNetworkResponse
+	(*CreateServiceRequest)(nil),    // 20: swarmnet.v1.CreateServiceRequest
+	(*UpdateServiceRequest)(nil),    // 21: swarmnet.v1.UpdateServiceRequest
+	(*ListServicesRequest)(nil),     // 22: swarmnet.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),    // 23: swarmnet.v1.ListServicesResponse
+	(*WaitServiceRequest)(nil),      // 24: swarmnet.v1.WaitServiceRequest
+	(*RemoveServiceResponse)(nil),   // 25: swarmnet.v1.RemoveServiceResponse
+	(*ServiceLogsRequest)(nil),      // 26: swarmnet.v1.ServiceLogsRequest
+	(*ServiceLogLine)(nil),          // 27: swarmnet.v1.ServiceLogLine
+	(*ListTasksRequest)(nil),        // 28: swarmnet.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),       // 29: swarmnet.v1.ListTasksResponse
+	(*ListEndpointsRequest)(nil),    // 30: swarmnet.v1.ListEndpointsRequest
+	(*ListEndpointsResponse)(nil),   // 31: swarmnet.v1.ListEndpointsResponse
+	(*EventsRequest)(nil),           // 32: swarmnet.v1.EventsRequest
+	(*Event)(nil),                   // 33: swarmnet.v1.Event
+	(*FieldChange)(nil),             // 34: swarmnet.v1.FieldChange
+	nil,                             // 35: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*ClusterSpec)(nil),             // 36: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),   // 37: google.protobuf.FieldMask
+	(Role)(0),                       // 38: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),     // 39: google.protobuf.Duration
+	(*LimitedToken)(nil),            // 40: swarmnet.v1.LimitedToken
+	(Availability)(0),               // 41: swarmnet.v1.Availability
+	(NodeState)(0),                  // 42: swarmnet.v1.NodeState
+	(*Node)(nil),                    // 43: swarmnet.v1.Node
+	(*NodeSpec)(nil),                // 44: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),             // 45: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                 // 46: swarmnet.v1.Network
+	(*ServiceSpec)(nil),             // 47: swarmnet.v1.ServiceSpec
+	(ServiceMode)(0),                // 48: swarmnet.v1.ServiceMode
+	(*Service)(nil),                 // 49: swarmnet.v1.Service
+	(*timestamppb.Timestamp)(nil),   // 50: google.protobuf.Timestamp
+	(DesiredState)(0),               // 51: swarmnet.v1.DesiredState
+	(TaskState)(0),                  // 52: swarmnet.v1.TaskState
+	(*Task)(nil),                    // 53: swarmnet.v1.Task
+	(*Endpoint)(nil),                // 54: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                 // 55: swarmnet.v1.Cluster
+	(*Origin)(nil),                  // 56: swarmnet.v1.Origin
+	(*NodeDiff)(nil),                // 57: swarmnet.v1.NodeDiff
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
-	30, // 0: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	31, // 1: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	32, // 2: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	32, // 3: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	33, // 4: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	34, // 5: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	35, // 6: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
-	6,  // 7: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	36, // 8: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	31, // 9: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	37, // 10: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	38, // 11: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	39, // 12: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	39, // 13: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	31, // 14: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	40, // 15: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	41, // 16: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	42, // 17: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	43, // 18: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	43, // 19: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	44, // 20: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	45, // 21: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	46, // 22: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	47, // 23: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	47, // 24: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	43, // 25: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	43, // 26: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	43, // 27: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	48, // 28: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	35, // 29: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	38, // 30: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	41, // 31: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	46, // 32: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	47, // 33: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	49, // 34: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	29, // 35: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	1,  // 36: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	2,  // 37: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	3,  // 38: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	5,  // 39: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,  // 40: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	8,  // 41: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	9,  // 42: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,  // 43: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	11, // 44: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	12, // 45: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,  // 46: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	0,  // 47: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	15, // 48: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	16, // 49: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	0,  // 50: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	17, // 51: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,  // 52: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	19, // 53: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,  // 54: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	21, // 55: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	23, // 56: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	25, // 57: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	27, // 58: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	48, // 59: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	48, // 60: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	4,  // 61: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	7,  // 62: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	35, // 63: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	35, // 64: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	10, // 65: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	50, // 66: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	38, // 67: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	13, // 68: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	38, // 69: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	14, // 70: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	41, // 71: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	41, // 72: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	41, // 73: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	18, // 74: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	41, // 75: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	41, // 76: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	20, // 77: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	22, // 78: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	24, // 79: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	26, // 80: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	28, // 81: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	59, // [59:82] is the sub-list for method output_type
-	36, // [36:59] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	36, // 0: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	37, // 1: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	38, // 2: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	39, // 3: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	40, // 4: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	40, // 5: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	35, // 6: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	38, // 7: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	38, // 8: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	41, // 9: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	42, // 10: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	43, // 11: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	11, // 12: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
+	44, // 13: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	37, // 14: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	45, // 15: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	46, // 16: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	47, // 17: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	47, // 18: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	37, // 19: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	48, // 20: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	49, // 21: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	39, // 22: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	50, // 23: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	50, // 24: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	51, // 25: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	52, // 26: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	53, // 27: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	54, // 28: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	54, // 29: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	50, // 30: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	50, // 31: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	50, // 32: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	55, // 33: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	43, // 34: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	46, // 35: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	49, // 36: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	53, // 37: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	54, // 38: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	56, // 39: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	34, // 40: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	1,  // 41: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	2,  // 42: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	3,  // 43: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	5,  // 44: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,  // 45: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	8,  // 46: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	10, // 47: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,  // 48: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	13, // 49: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	14, // 50: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,  // 51: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	16, // 52: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	17, // 53: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,  // 54: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	0,  // 55: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	20, // 56: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	21, // 57: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	0,  // 58: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	22, // 59: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,  // 60: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	24, // 61: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,  // 62: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	26, // 63: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	28, // 64: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	30, // 65: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	32, // 66: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	55, // 67: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	55, // 68: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	4,  // 69: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	6,  // 70: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	7,  // 71: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	9,  // 72: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	12, // 73: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	43, // 74: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	43, // 75: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	15, // 76: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	57, // 77: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	46, // 78: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	18, // 79: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	46, // 80: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	19, // 81: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	49, // 82: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	49, // 83: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	49, // 84: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	23, // 85: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	49, // 86: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	49, // 87: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	25, // 88: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	27, // 89: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	29, // 90: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	31, // 91: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	33, // 92: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	67, // [67:93] is the sub-list for method output_type
+	41, // [41:67] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -2551,7 +2832,7 @@ func file_swarmnet_v1_control_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_control_proto_msgTypes[28].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[33].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),
 		(*Event_Network)(nil),
@@ -2565,7 +2846,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,6 +21,9 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Control_GetCluster_FullMethodName      = "/swarmnet.v1.Control/GetCluster"
 	Control_UpdateCluster_FullMethodName   = "/swarmnet.v1.Control/UpdateCluster"
+	Control_CreateJoinToken_FullMethodName = "/swarmnet.v1.Control/CreateJoinToken"
+	Control_ListJoinTokens_FullMethodName  = "/swarmnet.v1.Control/ListJoinTokens"
+	Control_RemoveJoinToken_FullMethodName = "/swarmnet.v1.Control/RemoveJoinToken"
 	Control_GetJoinToken_FullMethodName    = "/swarmnet.v1.Control/GetJoinToken"
 	Control_ListNodes_FullMethodName       = "/swarmnet.v1.Control/ListNodes"
 	Control_GetNode_FullMethodName         = "/swarmnet.v1.Control/GetNode"
@@ -88,6 +91,12 @@ type ControlClient interface {
 	GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*Cluster, error)
 	// UpdateCluster changes the settings of the cluster.
 	UpdateCluster(ctx context.Context, in *UpdateClusterRequest, opts ...grpc.CallOption) (*Cluster, error)
+	// CreateJoinToken creates a further join token with an end or a number of uses. It needs feature level 3.
+	CreateJoinToken(ctx context.Context, in *CreateJoinTokenRequest, opts ...grpc.CallOption) (*CreateJoinTokenResponse, error)
+	// ListJoinTokens returns the records of the tokens from CreateJoinToken.
+	ListJoinTokens(ctx context.Context, in *ListJoinTokensRequest, opts ...grpc.CallOption) (*ListJoinTokensResponse, error)
+	// RemoveJoinToken revokes a token from CreateJoinToken, by its id or the beginning of it.
+	RemoveJoinToken(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveJoinTokenResponse, error)
 	// GetJoinToken returns the token with which new nodes join, and replaces it first if requested.
 	GetJoinToken(ctx context.Context, in *GetJoinTokenRequest, opts ...grpc.CallOption) (*GetJoinTokenResponse, error)
 	// ListNodes returns all nodes, and the managers' states in the raft group.
@@ -160,6 +169,36 @@ func (c *controlClient) UpdateCluster(ctx context.Context, in *UpdateClusterRequ
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Cluster)
 	err := c.cc.Invoke(ctx, Control_UpdateCluster_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) CreateJoinToken(ctx context.Context, in *CreateJoinTokenRequest, opts ...grpc.CallOption) (*CreateJoinTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateJoinTokenResponse)
+	err := c.cc.Invoke(ctx, Control_CreateJoinToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ListJoinTokens(ctx context.Context, in *ListJoinTokensRequest, opts ...grpc.CallOption) (*ListJoinTokensResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListJoinTokensResponse)
+	err := c.cc.Invoke(ctx, Control_ListJoinTokens_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) RemoveJoinToken(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveJoinTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RemoveJoinTokenResponse)
+	err := c.cc.Invoke(ctx, Control_RemoveJoinToken_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -438,6 +477,12 @@ type ControlServer interface {
 	GetCluster(context.Context, *GetClusterRequest) (*Cluster, error)
 	// UpdateCluster changes the settings of the cluster.
 	UpdateCluster(context.Context, *UpdateClusterRequest) (*Cluster, error)
+	// CreateJoinToken creates a further join token with an end or a number of uses. It needs feature level 3.
+	CreateJoinToken(context.Context, *CreateJoinTokenRequest) (*CreateJoinTokenResponse, error)
+	// ListJoinTokens returns the records of the tokens from CreateJoinToken.
+	ListJoinTokens(context.Context, *ListJoinTokensRequest) (*ListJoinTokensResponse, error)
+	// RemoveJoinToken revokes a token from CreateJoinToken, by its id or the beginning of it.
+	RemoveJoinToken(context.Context, *ObjectRef) (*RemoveJoinTokenResponse, error)
 	// GetJoinToken returns the token with which new nodes join, and replaces it first if requested.
 	GetJoinToken(context.Context, *GetJoinTokenRequest) (*GetJoinTokenResponse, error)
 	// ListNodes returns all nodes, and the managers' states in the raft group.
@@ -501,6 +546,15 @@ func (UnimplementedControlServer) GetCluster(context.Context, *GetClusterRequest
 }
 func (UnimplementedControlServer) UpdateCluster(context.Context, *UpdateClusterRequest) (*Cluster, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpdateCluster not implemented")
+}
+func (UnimplementedControlServer) CreateJoinToken(context.Context, *CreateJoinTokenRequest) (*CreateJoinTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateJoinToken not implemented")
+}
+func (UnimplementedControlServer) ListJoinTokens(context.Context, *ListJoinTokensRequest) (*ListJoinTokensResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListJoinTokens not implemented")
+}
+func (UnimplementedControlServer) RemoveJoinToken(context.Context, *ObjectRef) (*RemoveJoinTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RemoveJoinToken not implemented")
 }
 func (UnimplementedControlServer) GetJoinToken(context.Context, *GetJoinTokenRequest) (*GetJoinTokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetJoinToken not implemented")
@@ -618,6 +672,60 @@ func _Control_UpdateCluster_Handler(srv interface{}, ctx context.Context, dec fu
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).UpdateCluster(ctx, req.(*UpdateClusterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_CreateJoinToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateJoinTokenRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).CreateJoinToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_CreateJoinToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).CreateJoinToken(ctx, req.(*CreateJoinTokenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ListJoinTokens_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListJoinTokensRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ListJoinTokens(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ListJoinTokens_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ListJoinTokens(ctx, req.(*ListJoinTokensRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_RemoveJoinToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObjectRef)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).RemoveJoinToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_RemoveJoinToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).RemoveJoinToken(ctx, req.(*ObjectRef))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1000,6 +1108,18 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "UpdateCluster",
 			Handler:    _Control_UpdateCluster_Handler,
+		},
+		{
+			MethodName: "CreateJoinToken",
+			Handler:    _Control_CreateJoinToken_Handler,
+		},
+		{
+			MethodName: "ListJoinTokens",
+			Handler:    _Control_ListJoinTokens_Handler,
+		},
+		{
+			MethodName: "RemoveJoinToken",
+			Handler:    _Control_RemoveJoinToken_Handler,
 		},
 		{
 			MethodName: "GetJoinToken",

@@ -5114,6 +5114,115 @@ func (x *JoinToken) GetSecret() string {
 	return ""
 }
 
+// LimitedToken is the record of a join token with an end, a number of uses, or both. Its secret is not stored.
+type LimitedToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the record. It is no part of the token.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Role of the nodes that join with the token.
+	Role Role `protobuf:"varint,2,opt,name=role,proto3,enum=swarmnet.v1.Role" json:"role,omitempty"`
+	// SHA-256 of the secret. APIs do not return it.
+	SecretHash []byte `protobuf:"bytes,3,opt,name=secret_hash,json=secretHash,proto3" json:"secret_hash,omitempty"`
+	// Digest of the root certificate in the token. The token ends when the cluster gets another root.
+	Digest string `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Time of its creation.
+	Created *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created,proto3" json:"created,omitempty"`
+	// Time of its end. Absent: none.
+	Expires *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expires,proto3" json:"expires,omitempty"`
+	// Number of nodes that may join with it. 0: any number.
+	MaxUses uint32 `protobuf:"varint,7,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
+	// Number of nodes that have joined with it.
+	Uses          uint32 `protobuf:"varint,8,opt,name=uses,proto3" json:"uses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitedToken) Reset() {
+	*x = LimitedToken{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitedToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitedToken) ProtoMessage() {}
+
+func (x *LimitedToken) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
+func (*LimitedToken) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *LimitedToken) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LimitedToken) GetRole() Role {
+	if x != nil {
+		return x.Role
+	}
+	return Role_ROLE_UNSPECIFIED
+}
+
+func (x *LimitedToken) GetSecretHash() []byte {
+	if x != nil {
+		return x.SecretHash
+	}
+	return nil
+}
+
+func (x *LimitedToken) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *LimitedToken) GetCreated() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Created
+	}
+	return nil
+}
+
+func (x *LimitedToken) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+func (x *LimitedToken) GetMaxUses() uint32 {
+	if x != nil {
+		return x.MaxUses
+	}
+	return 0
+}
+
+func (x *LimitedToken) GetUses() uint32 {
+	if x != nil {
+		return x.Uses
+	}
+	return 0
+}
+
 // GossipKey is a key that encrypts the gossip between nodes. Only nodes get it.
 type GossipKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5127,7 +5236,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5248,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5261,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -5189,7 +5298,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5310,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5323,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -5265,7 +5374,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5277,7 +5386,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5290,7 +5399,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -5320,6 +5429,10 @@ type Cluster struct {
 	Tokens []*JoinToken `protobuf:"bytes,4,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	// Keys for gossip. The first one encrypts, and all decrypt.
 	GossipKeys []*GossipKey `protobuf:"bytes,5,rep,name=gossip_keys,json=gossipKeys,proto3" json:"gossip_keys,omitempty"`
+	// Time at which the newest gossip key was created. Absent: a new key is due, or the feature level is below 3.
+	GossipKeyCreated *timestamppb.Timestamp `protobuf:"bytes,22,opt,name=gossip_key_created,json=gossipKeyCreated,proto3" json:"gossip_key_created,omitempty"`
+	// Join tokens with an end or a number of uses. Only Control.ListJoinTokens returns them.
+	LimitedTokens []*LimitedToken `protobuf:"bytes,21,rep,name=limited_tokens,json=limitedTokens,proto3" json:"limited_tokens,omitempty"`
 	// Certificate authority.
 	Ca *CertificateAuthority `protobuf:"bytes,6,opt,name=ca,proto3" json:"ca,omitempty"`
 	// Number that increases when the cluster is recovered from a backup or from a single manager.
@@ -5341,7 +5454,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5353,7 +5466,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5366,7 +5479,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Cluster) GetId() string {
@@ -5400,6 +5513,20 @@ func (x *Cluster) GetTokens() []*JoinToken {
 func (x *Cluster) GetGossipKeys() []*GossipKey {
 	if x != nil {
 		return x.GossipKeys
+	}
+	return nil
+}
+
+func (x *Cluster) GetGossipKeyCreated() *timestamppb.Timestamp {
+	if x != nil {
+		return x.GossipKeyCreated
+	}
+	return nil
+}
+
+func (x *Cluster) GetLimitedTokens() []*LimitedToken {
+	if x != nil {
+		return x.LimitedTokens
 	}
 	return nil
 }
@@ -5468,7 +5595,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5480,7 +5607,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5493,7 +5620,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Origin) GetFrom() string {
@@ -5550,7 +5677,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5562,7 +5689,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5575,7 +5702,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ClusterView) GetId() string {
@@ -5687,7 +5814,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +5826,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +5839,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -5807,7 +5934,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5819,7 +5946,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5832,7 +5959,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Sandbox) GetId() string {
@@ -5941,7 +6068,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5953,7 +6080,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5966,7 +6093,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -6011,7 +6138,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6023,7 +6150,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6036,7 +6163,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Claim) GetOwner() string {
@@ -6099,7 +6226,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6111,7 +6238,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6124,7 +6251,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -6170,7 +6297,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6182,7 +6309,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6195,7 +6322,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Difference) GetPart() string {
@@ -6236,7 +6363,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6248,7 +6375,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6261,7 +6388,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -6672,7 +6799,17 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x1f\n" +
 	"\vsecret_hash\x18\x02 \x01(\fR\n" +
 	"secretHash\x12\x16\n" +
-	"\x06secret\x18\x03 \x01(\tR\x06secret\"-\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\"\x99\x02\n" +
+	"\fLimitedToken\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x1f\n" +
+	"\vsecret_hash\x18\x03 \x01(\fR\n" +
+	"secretHash\x12\x16\n" +
+	"\x06digest\x18\x04 \x01(\tR\x06digest\x124\n" +
+	"\acreated\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +
+	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x19\n" +
+	"\bmax_uses\x18\a \x01(\rR\amaxUses\x12\x12\n" +
+	"\x04uses\x18\b \x01(\rR\x04uses\"-\n" +
 	"\tGossipKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\"\xb9\x01\n" +
@@ -6685,14 +6822,16 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"FormerRoot\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x14\n" +
-	"\x05cross\x18\x02 \x01(\fR\x05cross\"\x81\x04\n" +
+	"\x05cross\x18\x02 \x01(\fR\x05cross\"\x9d\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
 	"\x04spec\x18\x03 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12.\n" +
 	"\x06tokens\x18\x04 \x03(\v2\x16.swarmnet.v1.JoinTokenR\x06tokens\x127\n" +
 	"\vgossip_keys\x18\x05 \x03(\v2\x16.swarmnet.v1.GossipKeyR\n" +
-	"gossipKeys\x121\n" +
+	"gossipKeys\x12R\n" +
+	"\x12gossip_key_created\x18\x16 \x01(\v2\x1a.google.protobuf.TimestampB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x10gossipKeyCreated\x12F\n" +
+	"\x0elimited_tokens\x18\x15 \x03(\v2\x19.swarmnet.v1.LimitedTokenB\x04\x90\xb5\x18\x03R\rlimitedTokens\x121\n" +
 	"\x02ca\x18\x06 \x01(\v2!.swarmnet.v1.CertificateAuthorityR\x02ca\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12-\n" +
 	"\rfeature_level\x18\b \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12+\n" +
@@ -6898,7 +7037,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -6960,40 +7099,41 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*AddrPool)(nil),              // 57: swarmnet.v1.AddrPool
 	(*ClusterSpec)(nil),           // 58: swarmnet.v1.ClusterSpec
 	(*JoinToken)(nil),             // 59: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 60: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 61: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 62: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 63: swarmnet.v1.Cluster
-	(*Origin)(nil),                // 64: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 65: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 66: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 67: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 68: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 69: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 70: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 71: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 72: swarmnet.v1.Encryption
-	nil,                           // 73: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 74: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 75: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 76: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 77: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 78: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 79: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 80: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 81: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 82: google.protobuf.Duration
+	(*LimitedToken)(nil),          // 60: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 61: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 62: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 63: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 64: swarmnet.v1.Cluster
+	(*Origin)(nil),                // 65: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 66: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 67: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 68: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 69: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 70: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 71: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 72: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 73: swarmnet.v1.Encryption
+	nil,                           // 74: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 75: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 76: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 77: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 78: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 79: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 80: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 81: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 82: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 83: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	81,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	81,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	73,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	82,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	82,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	74,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	18,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	48,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	81,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	82,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
 	19,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	20,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
 	21,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
@@ -7005,13 +7145,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	18,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	18,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	74,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	75,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	76,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	75,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	76,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	77,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	26,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	18,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	18,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	77,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	78,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	19,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	27,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	28,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -7023,11 +7163,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	82,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	83,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	82,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	78,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	83,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	79,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	47,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	33,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -7036,8 +7176,8 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	34,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	34,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	81,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	81,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	82,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	82,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	19,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	35,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	35,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -7048,22 +7188,22 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	82,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	82,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	82,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	82,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	82,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	83,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	83,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	83,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	83,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	83,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
 	14,  // 68: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	79,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	80,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	43,  // 70: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	44,  // 71: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	41,  // 72: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	45,  // 73: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	42,  // 74: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	82,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	83,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	50,  // 76: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	51,  // 77: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	80,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	81,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	52,  // 79: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	53,  // 80: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	46,  // 81: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
@@ -7072,7 +7212,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	15,  // 84: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	54,  // 85: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	10,  // 86: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	81,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	82,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	13,  // 88: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	19,  // 89: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
 	47,  // 90: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
@@ -7080,51 +7220,56 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	32,  // 92: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	11,  // 93: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	55,  // 94: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	81,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	81,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	82,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	82,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	33,  // 97: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
 	18,  // 98: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	57,  // 99: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	82,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	82,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	82,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	82,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	72,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	83,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	83,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	83,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	83,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	73,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 105: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	62,  // 106: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	19,  // 107: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	58,  // 108: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	59,  // 109: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	60,  // 110: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	61,  // 111: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	60,  // 112: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	82,  // 113: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	29,  // 114: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	72,  // 115: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	18,  // 116: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	47,  // 117: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	16,  // 118: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	33,  // 119: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	32,  // 120: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	19,  // 121: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	66,  // 122: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	30,  // 123: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	32,  // 124: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	17,  // 125: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	55,  // 126: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	81,  // 127: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	81,  // 128: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	68,  // 129: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	69,  // 130: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	32,  // 131: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	71,  // 132: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	24,  // 133: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	82,  // 134: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	135, // [135:135] is the sub-list for method output_type
-	135, // [135:135] is the sub-list for method input_type
-	135, // [135:135] is the sub-list for extension type_name
-	135, // [135:135] is the sub-list for extension extendee
-	0,   // [0:135] is the sub-list for field type_name
+	0,   // 106: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	82,  // 107: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	82,  // 108: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	63,  // 109: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	19,  // 110: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	58,  // 111: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	59,  // 112: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	61,  // 113: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	82,  // 114: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	60,  // 115: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	62,  // 116: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	61,  // 117: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	83,  // 118: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	29,  // 119: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	73,  // 120: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	18,  // 121: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	47,  // 122: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	16,  // 123: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	33,  // 124: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	32,  // 125: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	19,  // 126: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	67,  // 127: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	30,  // 128: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	32,  // 129: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	17,  // 130: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	55,  // 131: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	82,  // 132: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	82,  // 133: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	69,  // 134: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	70,  // 135: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	32,  // 136: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	72,  // 137: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	24,  // 138: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	83,  // 139: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	140, // [140:140] is the sub-list for method output_type
+	140, // [140:140] is the sub-list for method input_type
+	140, // [140:140] is the sub-list for extension type_name
+	140, // [140:140] is the sub-list for extension extendee
+	0,   // [0:140] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -7142,7 +7287,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      18,
-			NumMessages:   63,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

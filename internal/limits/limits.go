@@ -1,0 +1,100 @@
+// Package limits checks the sizes of the specs in requests. It is no part of their validation, because stored specs may
+// be larger, and managers of all versions must apply a command alike. docs/limits.md lists all limits.
+package limits
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const (
+	maxLabels       = 1024
+	maxLabelBytes   = 128 << 10
+	maxNetworks     = 128
+	maxAliases      = 256
+	maxServicePorts = 10_240
+	maxSandboxPorts = 20_480
+	maxOptionBytes  = 64 << 10
+	maxSubnets      = 64
+	maxAuxAddrs     = 4096
+	maxPools        = 256
+	maxHosts        = 4096
+	maxCommandBytes = 2 << 20 // the usual ARG_MAX
+)
+
+// Sizes are the limited quantities of a spec. Specs of one type have the same ones in the same order.
+type Sizes []size
+
+type size struct {
+	what   string
+	n, max int
+}
+
+// Check returns an error for the first quantity above its limit.
+func (s Sizes) Check() error { return s.CheckUpdate(nil) }
+
+// CheckUpdate is Check for a spec that replaces old. A quantity may stay above its limit if it does not grow.
+func (s Sizes) CheckUpdate(old Sizes) error {
+	for i, q := range s {
+		if q.n > q.max && (old == nil || q.n > old[i].n) {
+			return fmt.Errorf("%d %s are too many: at most %d are possible", q.n, q.what, q.max)
+		}
+	}
+	return nil
+}
+
+func Cluster(s swarmnet.ClusterSpec) Sizes {
+	return Sizes{{"address pools", len(s.AddrPools), maxPools}}
+}
+
+func Node(s swarmnet.NodeSpec) Sizes { return labels(s.Labels) }
+
+func Network(s swarmnet.NetworkSpec) Sizes {
+	aux := 0
+	for _, c := range s.IPAM {
+		aux += len(c.Aux)
+	}
+	return append(labels(s.Labels), size{"bytes of options", bytesOf(s.Options), maxOptionBytes},
+		size{"subnets", len(s.IPAM), maxSubnets}, size{"auxiliary addresses", aux, maxAuxAddrs})
+}
+
+func Service(s swarmnet.ServiceSpec) Sizes {
+	ports := Sizes{{"published ports", len(s.Ports), maxServicePorts}}
+	return slices.Concat(ports, labels(s.Labels), task(s.Task), Attachments(s.Networks...))
+}
+
+func Sandbox(s swarmnet.SandboxSpec) Sizes {
+	ports := Sizes{{"published ports", len(s.Ports), maxSandboxPorts}}
+	return slices.Concat(ports, task(s.Task), Attachments(s.Networks...))
+}
+
+// Attachments returns the sizes of the attachments of one service or sandbox.
+func Attachments(all ...swarmnet.NetworkAttachment) Sizes {
+	aliases := 0
+	for _, a := range all {
+		aliases = max(aliases, len(a.Aliases))
+	}
+	return Sizes{{"networks", len(all), maxNetworks}, {"aliases on one network", aliases, maxAliases}}
+}
+
+func task(t swarmnet.TaskSpec) Sizes {
+	bytes := 0
+	for _, s := range slices.Concat(t.Command, t.Env) {
+		bytes += len(s) + 1
+	}
+	return append(labels(t.Labels), size{"extra hosts", len(t.Hosts), maxHosts},
+		size{"bytes of command and environment", bytes, maxCommandBytes})
+}
+
+func labels(m map[string]string) Sizes {
+	return Sizes{{"labels", len(m), maxLabels}, {"bytes of labels", bytesOf(m), maxLabelBytes}}
+}
+
+func bytesOf(m map[string]string) (n int) {
+	for k, v := range m {
+		n += len(k) + len(v)
+	}
+	return n
+}

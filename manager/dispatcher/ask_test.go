@@ -1,0 +1,28 @@
+package dispatcher
+
+import (
+	"strings"
+	"testing"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+type silentAgent struct{ pb.Dispatcher_SessionServer }
+
+func (silentAgent) Send(*pb.ManagerMessage) error { return nil }
+
+func TestOpenQuestionsAreLimited(t *testing.T) {
+	ss := &session{stream: silentAgent{}}
+	refused := func() bool {
+		x := &asked{q: &pb.Question{}, answer: make(chan *pb.Answer, 1)}
+		return ss.put(x) == nil && len(x.answer) == 1 && strings.Contains((<-x.answer).GetError(), "1024")
+	}
+	for i := range 2 * maxQuestions {
+		if want := i >= maxQuestions; refused() != want {
+			t.Fatalf("question %d: refused is not %v", i, want)
+		}
+	}
+	if ss.waiting[1].abandoned.Store(true); refused() {
+		t.Error("a question without a caller still counts")
+	}
+}

@@ -1,0 +1,75 @@
+package manager
+
+import (
+	"crypto/rand"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/planner"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+const (
+	// gossipKeyLevel is the feature level from which gossip keys are replaced, and nodes fetch them from each other.
+	gossipKeyLevel = 3
+	// gossipKeyPause is the time that nodes get for one step of a replacement. The keys of a removed node are refused
+	// after two pauses, or at most three if a replacement was under way. No node can delay this.
+	gossipKeyPause = 2500 * time.Millisecond
+)
+
+// gossipKeySchedule decides when the leader advances the gossip keys. It is not a planner, because keys are random. It
+// times the pauses on the leader's own clock, so a new leader gives the nodes a whole pause to reconnect.
+type gossipKeySchedule struct {
+	keys  []swarmnet.GossipKey
+	since time.Time // when this leader first saw keys
+}
+
+// extend adds the next step to a plan if it is due, and otherwise its time.
+func (g *gossipKeySchedule) extend(plan *planner.Result, view *state.State, now time.Time) {
+	c, _ := view.Cluster()
+	if view.Level() < gossipKeyLevel || len(c.GossipKeys) == 0 {
+		return
+	}
+	if !slices.EqualFunc(g.keys, c.GossipKeys, func(a, b swarmnet.GossipKey) bool { return a.ID == b.ID }) {
+		g.keys, g.since = c.GossipKeys, now
+	}
+	expiry := gossipKeyExpiry(view, now)
+	due := expiry
+	if len(c.GossipKeys) > 1 {
+		due = g.since.Add(gossipKeyPause)
+	}
+	if due.After(now) {
+		if plan.Next.IsZero() || due.Before(plan.Next) {
+			plan.Next = due
+		}
+		return
+	}
+	var step state.AdvanceGossipKeys
+	if !expiry.After(now) {
+		step.NewKey = make([]byte, 32)
+		rand.Read(step.NewKey) // never fails: crypto/rand ends the process instead
+	}
+	plan.Commands = slices.Insert(plan.Commands, 0, state.Command(step))
+}
+
+// gossipKeyExpiry returns the time at which a new key is due. A key lasts twice as long while a node of an older
+// version is away, because it may still gossip and cannot fetch keys from its peers.
+func gossipKeyExpiry(view *state.State, now time.Time) time.Time {
+	c, _ := view.Cluster()
+	lifetime := c.Spec.Encryption.WithDefaults().KeyLifetime
+	if c.GossipKeyCreated.IsZero() || c.GossipKeyCreated.Sub(now) > lifetime { // or a clock was far ahead
+		return now
+	}
+	expiry := c.GossipKeyCreated.Add(lifetime)
+	if expiry.After(now) {
+		return expiry
+	}
+	for n := range view.Nodes() {
+		away := n.Status.State == swarmnet.NodeDisconnected || n.Status.State == swarmnet.NodeDown
+		if away && n.Description.FeatureLevel < gossipKeyLevel {
+			return expiry.Add(lifetime)
+		}
+	}
+	return expiry
+}

@@ -1,0 +1,112 @@
+package manager
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/manager/planner"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// keyWorld runs the schedule of gossip keys on a state, in virtual time.
+type keyWorld struct {
+	t        *testing.T
+	s        *state.State
+	now      time.Time
+	schedule gossipKeySchedule
+}
+
+func newKeyWorld(t *testing.T, level uint32) *keyWorld {
+	w := &keyWorld{t: t, s: state.New(), now: time.Now()}
+	c, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), w.now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.FeatureLevel = level
+	w.do(state.CreateCluster{Cluster: c})
+	return w
+}
+
+func (w *keyWorld) do(c state.Command) (r state.Result) {
+	if w.s, r, _ = state.Apply(w.s, c, state.Meta{At: w.now}); r.Err != nil {
+		w.t.Fatalf("%T: %v", c, r.Err)
+	}
+	return r
+}
+
+func (w *keyWorld) addNode() swarmnet.NodeID {
+	return swarmnet.NodeID(w.do(state.CreateNode{Node: swarmnet.Node{ID: swarmnet.NodeID(swarmnet.NewID())}}).ID)
+}
+
+func (w *keyWorld) keys() (ids []uint32) {
+	c, _ := w.s.Cluster()
+	for _, k := range c.GossipKeys {
+		ids = append(ids, k.ID)
+	}
+	return ids
+}
+
+// pass lets time pass. Nodes before and after each step must understand each other.
+func (w *keyWorld) pass(d time.Duration) {
+	for end := w.now.Add(d); ; {
+		var plan planner.Result
+		switch w.schedule.extend(&plan, w.s, w.now); {
+		case len(plan.Commands) > 0:
+			before := w.keys()
+			w.do(plan.Commands[0])
+			if after := w.keys(); !slices.Contains(before, after[0]) || !slices.Contains(after, before[0]) {
+				w.t.Fatalf("keys %v follow %v", after, before)
+			}
+		case plan.Next.IsZero() || plan.Next.After(end):
+			w.now = end
+			return
+		default:
+			w.now = plan.Next
+		}
+	}
+}
+
+func (w *keyWorld) after(d time.Duration, want string) {
+	w.t.Helper()
+	if w.pass(d); fmt.Sprint(w.keys()) != want {
+		w.t.Fatalf("the keys are %v, want %s", w.keys(), want)
+	}
+}
+
+func TestGossipKeysFollowTheirSchedule(t *testing.T) {
+	newKeyWorld(t, 2).after(100*time.Hour, "[1]")
+
+	w := newKeyWorld(t, 3)
+	w.after(12*time.Hour-time.Second, "[1]")
+	w.after(3*time.Second, "[1 2]")
+	w.schedule = gossipKeySchedule{} // a new leader
+	w.after(2*time.Second, "[1 2]")
+	w.after(time.Second, "[2 1]")
+	w.after(time.Minute, "[2]")
+	w.after(48*time.Hour, "[6]")
+
+	old := w.addNode()
+	w.do(state.OpenSession{Node: old, Manager: old, NewEpoch: true})
+	w.do(state.CloseSession{Node: old, Manager: old, Epoch: 1})
+	w.after(23*time.Hour, "[6]")
+	w.after(time.Hour, "[7]")
+	w.do(state.RemoveNode{ID: old})
+	w.after(5*time.Second, "[8]")
+}
+
+func TestGossipKeysEndInTimeWhileNodesKeepBeingRemoved(t *testing.T) {
+	w := newKeyWorld(t, 3)
+	var known []uint32 // the newest key of each removed node
+	for i := range 100 {
+		if i >= 15 && slices.Min(w.keys()) <= known[i-15] {
+			t.Fatalf("the keys are %v, 7.5 s after a node with key %d was removed", w.keys(), known[i-15])
+		}
+		known = append(known, slices.Max(w.keys()))
+		w.do(state.RemoveNode{ID: w.addNode()})
+		w.pass(500 * time.Millisecond)
+	}
+}

@@ -1,0 +1,26 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+func TestOnlyValidTokensCountForTheLimit(t *testing.T) {
+	c := swarmnet.Cluster{ID: id[swarmnet.ClusterID]("c"), Spec: swarmnet.DefaultClusterSpec()}
+	for i := range maxTokens {
+		c.LimitedTokens = append(c.LimitedTokens, swarmnet.LimitedToken{
+			ID: fmt.Sprint(i), Created: epoch, Expires: epoch.Add(time.Duration(i+1) * time.Hour),
+		})
+	}
+	s, more := apply(t, New(), CreateCluster{c}), CreateToken{swarmnet.LimitedToken{ID: "more", MaxUses: 1}}
+	if _, r, _ := Apply(s, more, Meta{At: epoch}); r.Err == nil {
+		t.Error("a token above the limit was created")
+	}
+	s, r, _ := Apply(s, more, Meta{At: epoch.Add(time.Hour)})
+	if c, _ = s.Cluster(); r.Err != nil || len(c.LimitedTokens) != maxTokens {
+		t.Errorf("after one has expired, there are %d tokens: %v", len(c.LimitedTokens), r.Err)
+	}
+}
