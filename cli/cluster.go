@@ -168,10 +168,11 @@ func joinFlags(cmd *cobra.Command, listen, advertise, availability *string) {
 }
 
 func (a *app) clusterJoinCmd() *cobra.Command {
-	var token, listen, advertise, availability string
-	cmd := &cobra.Command{Use: "join --token TOKEN HOST:PORT…", Short: "Join this node to a cluster", Args: atLeast("HOST:PORT"), RunE: func(cmd *cobra.Command, args []string) error {
-		if token == "" {
-			return usagef("--token is missing: `swarmnet cluster join-token worker` on a manager shows it")
+	var token, tokenFile, listen, advertise, availability string
+	cmd := &cobra.Command{Use: "join --token-file FILE HOST:PORT…", Short: "Join this node to a cluster", Args: atLeast("HOST:PORT"), RunE: func(cmd *cobra.Command, args []string) error {
+		token, err := a.readToken(cmd.Context(), token, tokenFile)
+		if err != nil {
+			return err
 		}
 		av, err := parseAvailability(availability)
 		if err != nil {
@@ -198,7 +199,8 @@ func (a *app) clusterJoinCmd() *cobra.Command {
 		fmt.Fprintf(a.stdout, "This node joined a cluster as a %s.\n", role)
 		return nil
 	}}
-	cmd.Flags().StringVar(&token, "token", "", "join token")
+	cmd.Flags().StringVar(&token, "token", "", "join token; other users of the host can see it in the process list")
+	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file with the join token, or - for the standard input")
 	joinFlags(cmd, &listen, &advertise, &availability)
 	return cmd
 }
@@ -241,40 +243,6 @@ func (a *app) clusterLeaveCmd() *cobra.Command {
 		return nil
 	}}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "leave even if the node is a manager")
-	return cmd
-}
-
-func (a *app) joinTokenCmd() *cobra.Command {
-	var rotate, quiet bool
-	cmd := &cobra.Command{Use: "join-token worker|manager", Short: "Show or replace a join token", Args: exactly("worker|manager"), ValidArgs: []string{"worker", "manager"}, RunE: func(cmd *cobra.Command, args []string) error {
-		role, err := swarmnet.ParseRole(args[0])
-		if err != nil {
-			return usageError{err}
-		}
-		control, err := a.control(cmd.Context())
-		if err != nil {
-			return err
-		}
-		r, err := control.GetJoinToken(cmd.Context(), &pb.GetJoinTokenRequest{Role: wire.RoleToProto(role), Rotate: rotate})
-		if err != nil {
-			return err
-		}
-		if quiet {
-			fmt.Fprintln(a.stdout, r.GetToken())
-			return nil
-		}
-		addr := "HOST:4747"
-		if info, err := a.info(cmd.Context()); err == nil && info.GetAdvertiseAddr() != "" {
-			addr = info.GetAdvertiseAddr()
-		}
-		if rotate {
-			fmt.Fprintf(a.stdout, "The %s join token was replaced; the old one is invalid.\n\n", role)
-		}
-		fmt.Fprintf(a.stdout, "To add a %s to this cluster, run on its host:\n\n    swarmnet cluster join --token %s %s\n", role, r.GetToken(), addr)
-		return nil
-	}}
-	cmd.Flags().BoolVar(&rotate, "rotate", false, "replace the token")
-	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the token")
 	return cmd
 }
 

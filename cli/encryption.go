@@ -23,8 +23,8 @@ func (f *encryptionFlags) add(cmd *cobra.Command) {
 	fl.BoolVar(&f.all, "encrypt-all", false, "encrypt every overlay network, also existing ones; =false undoes it")
 	fl.Uint16Var(&f.port, "encryption-port", swarmnet.DefaultEncryptionPort, "UDP port for encrypted networks")
 	fl.DurationVar(&f.lifetime, "encryption-key-lifetime", swarmnet.DefaultKeyLifetime,
-		"time until a node replaces its WireGuard key")
-	fl.BoolVar(&f.rotate, "rotate-encryption-keys", false, "replace the WireGuard keys of all nodes now")
+		"time until WireGuard keys and the gossip key are replaced")
+	fl.BoolVar(&f.rotate, "rotate-encryption-keys", false, "replace all WireGuard keys and the gossip key now")
 }
 
 // apply copies the flags that were given to the settings.

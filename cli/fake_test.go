@@ -361,6 +361,10 @@ func (f *fakeCluster) ListNodes(context.Context, *pb.ListNodesRequest) (*pb.List
 	return &pb.ListNodesResponse{Nodes: []*pb.Node{someNodeOfCluster()}}, f.err
 }
 
+func (f *fakeCluster) ListJoinTokens(context.Context, *pb.ListJoinTokensRequest) (*pb.ListJoinTokensResponse, error) {
+	return &pb.ListJoinTokensResponse{Tokens: []*pb.LimitedToken{{Id: swarmnet.DeriveID("token"), MaxUses: 3}}}, f.err
+}
+
 func (f *fakeCluster) GetService(_ context.Context, r *pb.ObjectRef) (*pb.Service, error) {
 	if f.err != nil {
 		return nil, f.err

@@ -66,10 +66,11 @@ Docker has no such command.`,
 	},
 	"cluster join": {
 		long: `Join this node to a cluster. The token decides whether it becomes a worker or a manager. The address
-of one manager is enough. The default port is 4747.
+of one manager is enough. The default port is 4747. On a terminal, --token-file - asks for the token.
 
 Like docker swarm join, which takes only one address.`,
-		example: `  swarmnet cluster join --token TOKEN 192.0.2.1:4747`,
+		example: `  swarmnet cluster join --token-file worker.token 192.0.2.1
+  swarmnet cluster join --token TOKEN 192.0.2.1:4747`,
 	},
 	"cluster leave": {
 		long: `Take this node out of its cluster. The cluster's tasks and networks are removed from the node. Its
@@ -92,8 +93,12 @@ Like the Swarm section of docker info.`,
 		long: `Show the command that joins a worker or a manager. With --rotate, replace the token first: the old
 one becomes invalid.
 
-Like docker swarm join-token.`,
+With --expires or --uses, create a further token that ends by itself. It is shown only once, and
+--rotate does not affect it.
+
+Like docker swarm join-token, whose tokens do not end.`,
 		example: `  swarmnet cluster join-token worker
+  swarmnet cluster join-token -q --expires 1h --uses 3 worker
   swarmnet cluster join-token -q --rotate manager`,
 	},
 	"cluster update": {

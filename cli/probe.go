@@ -85,6 +85,6 @@ func (a *app) probeCmd() *cobra.Command {
 		return probe.Get(cmd.Context(), a.stdout, args[0], 5*time.Minute)
 	}}
 	cmd.AddCommand(a.probeDNSCmds()...)
-	cmd.AddCommand(ask, load, flood, hold, fetch, same, serve, get, udp, a.probeWritesCmd())
+	cmd.AddCommand(ask, load, flood, hold, fetch, same, serve, get, udp, a.probeWritesCmd(), a.probeGossipCmd())
 	return cmd
 }

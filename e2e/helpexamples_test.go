@@ -65,6 +65,7 @@ var exampleNeeds = map[string]string{
 	"cluster admin-cert revoke a": "s cluster admin-cert --name alice -o revoked",
 	"cluster init --adv":          "s cluster leave --force",
 	"cluster init --default":      "s cluster leave --force",
+	"cluster join-token rm":       "s cluster join-token --uses 1 worker",
 	"cluster restore cluster":     "s cluster backup cluster.backup; s cluster leave --force",
 	"cluster restore --pass":      "s cluster backup --passphrase-file secret sealed.backup; s cluster leave --force",
 	"kill -s":                     "box web; box proxy",
@@ -230,7 +231,8 @@ func membersExampleOnOwnLab(t *testing.T, line string) {
 	case strings.Contains(line, " join "):
 		c, node = hosts(t, 2), "n2"
 		c.must("n1", "cluster", "init")
-		line = strings.Replace(line, "TOKEN", c.bash("n1", "swarmnet cluster join-token -q worker"), 1)
+		token := c.bash("n1", "swarmnet cluster join-token -q worker")
+		line = "echo " + token + " >worker.token; " + strings.Replace(line, "TOKEN", token, 1)
 	case strings.HasSuffix(line, " leave"):
 		c, node = managerWithWorkers(t, 1), "n2"
 	case strings.Contains(line, " node "):

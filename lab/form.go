@@ -80,7 +80,13 @@ func (l *Lab) join(ctx context.Context, name string, manager bool, progress func
 		return err
 	}
 	progress(fmt.Sprintf("%s: swarmnet cluster join (%s)", name, role))
-	_, err = l.Swarmnet(ctx, name, "cluster", "join", "--token", token, netip.AddrPortFrom(l.Addr("n1"), 4747).String())
+	file := filepath.Join(l.dir, name, "join-token") // every user of the machine can read a command line
+	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
+		return err
+	}
+	defer os.Remove(file)
+	via := netip.AddrPortFrom(l.Addr("n1"), 4747).String()
+	_, err = l.Swarmnet(ctx, name, "cluster", "join", "--token-file", file, via)
 	return err
 }
 

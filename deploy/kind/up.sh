@@ -26,13 +26,13 @@ if [[ $way == package ]]; then
     docker exec "$node" dpkg --force-confold -i /root/swarmnet.deb
     docker exec "$node" systemctl restart swarmnet # the image's policy-rc.d may forbid packages to do it
   done
-  swarmnet_on() { docker exec "$1" swarmnet "${@:2}"; }
+  swarmnet_on() { docker exec -i "$1" swarmnet "${@:2}"; }
 else
   kube() { kubectl --context "kind-$cluster" --namespace swarmnet "$@"; }
   image=$(docker load --quiet --input "${files[0]}" | sed -n 's/^Loaded image: //p')
   kind load docker-image --name "$cluster" "$image"
   sed "s|swarmnet:kind|$image|" daemonset.yaml | kube apply -f -
   kube rollout status daemonset/swarmnet --timeout 5m
-  swarmnet_on() { kube exec "$(kube get pods --field-selector "spec.nodeName=$1" -o name)" -- swarmnet "${@:2}"; }
+  swarmnet_on() { kube exec -i "$(kube get pods --field-selector "spec.nodeName=$1" -o name)" -- swarmnet "${@:2}"; }
 fi
 form "${nodes[@]}"

@@ -4,5 +4,5 @@ set -euo pipefail
 cd "$(dirname "$0")"
 . ../form.sh
 
-swarmnet_on() { vagrant ssh --no-tty "$1" -c "sudo swarmnet $(printf '%q ' "${@:2}")" </dev/null; }
+swarmnet_on() { vagrant ssh --no-tty "$1" -c "sudo swarmnet $(printf '%q ' "${@:2}")"; }
 form "$@"
