@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/local/store"
+	"github.com/swarmnet/swarmnet/internal/sealed"
 	"github.com/swarmnet/swarmnet/overlay/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -30,6 +31,8 @@ type Config struct {
 	Managers []string
 	// DataDir holds the files that must survive a reboot: the last assignments and the keys of gossip and WireGuard.
 	DataDir string
+	// DataKey seals the last assignments.
+	DataKey sealed.Key
 	// CNIDir holds the records of CNI attachments of the node's own sandboxes. They must survive a reboot, and also the
 	// node's membership in a cluster.
 	CNIDir string

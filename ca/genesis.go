@@ -51,6 +51,9 @@ func FirstManager(c swarmnet.Cluster, hostname string, a swarmnet.Availability, 
 	if err != nil {
 		return nil, swarmnet.Node{}, err
 	}
+	if err := id.SetUnlockKey(c.UnlockKey()); err != nil {
+		return nil, swarmnet.Node{}, err
+	}
 	return id, swarmnet.Node{
 		ID: node, Meta: swarmnet.Meta{CreatedAt: now, UpdatedAt: now},
 		Spec:        swarmnet.NodeSpec{Role: swarmnet.RoleManager, Availability: a},

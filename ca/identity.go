@@ -40,7 +40,7 @@ type Identity struct {
 // material is one version of an identity. A renewal replaces it.
 type material struct {
 	trust
-	key     *ecdsa.PrivateKey
+	key     nodeKey
 	leaf    *x509.Certificate
 	certPEM []byte // as the manager has sent it
 	subject Subject
@@ -51,7 +51,7 @@ type material struct {
 	newerRoot chan struct{} // shared by all versions
 }
 
-func newMaterial(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*material, error) {
+func newMaterial(key nodeKey, certPEM, rootPEM []byte) (*material, error) {
 	leaf, err := parseCert(certPEM)
 	if err != nil {
 		return nil, fmt.Errorf("the node's certificate cannot be read: %w", err)
@@ -63,7 +63,7 @@ func newMaterial(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*material, err
 	if err := leaf.CheckSignatureFrom(t.root); err != nil {
 		return nil, fmt.Errorf("the node's certificate is not signed by the cluster's root: %w", err)
 	}
-	if !key.PublicKey.Equal(leaf.PublicKey) {
+	if !key.is(leaf.PublicKey) {
 		return nil, errors.New("the node's certificate is for another key")
 	}
 	subject, err := subjectOf(leaf)
@@ -78,7 +78,7 @@ func newMaterial(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*material, err
 	chain := append([][]byte{leaf.Raw, t.root.Raw}, CrossCerts(t.authority)...)
 	return &material{
 		trust: t, key: key, leaf: leaf, certPEM: certPEM, subject: subject, pool: pool,
-		tls: tls.Certificate{Certificate: chain, PrivateKey: key, Leaf: leaf},
+		tls: key.certificate(tls.Certificate{Certificate: chain, Leaf: leaf}),
 	}, nil
 }
 
@@ -97,7 +97,15 @@ func subjectOf(leaf *x509.Certificate) (Subject, error) {
 	}, nil
 }
 
-func newIdentity(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*Identity, error) {
+func newIdentity(private *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*Identity, error) {
+	key, err := newNodeKey(private)
+	if err != nil {
+		return nil, err
+	}
+	return identityOf(key, certPEM, rootPEM)
+}
+
+func identityOf(key nodeKey, certPEM, rootPEM []byte) (*Identity, error) {
 	m, err := newMaterial(key, certPEM, rootPEM)
 	if err != nil {
 		return nil, err
@@ -108,7 +116,8 @@ func newIdentity(key *ecdsa.PrivateKey, certPEM, rootPEM []byte) (*Identity, err
 	return id, nil
 }
 
-// Load reads the identity that Save has written. If there is none, it returns ErrNoIdentity.
+// Load reads the identity that Save has written. If there is none, it returns ErrNoIdentity. With autolock, the
+// identity is locked: see Unlock.
 func Load(dir string) (*Identity, error) {
 	certPEM, err := os.ReadFile(filepath.Join(dir, certFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -125,11 +134,11 @@ func Load(dir string) (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the root certificate: %w", err)
 	}
-	key, err := parseKey(keyPEM)
+	key, err := parseNodeKey(keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w", filepath.Join(dir, keyFile), err)
 	}
-	id, err := newIdentity(key, certPEM, rootPEM)
+	id, err := identityOf(key, certPEM, rootPEM)
 	if err != nil {
 		return nil, fmt.Errorf("the identity in %s is damaged: %w", dir, err)
 	}
@@ -143,7 +152,7 @@ func (id *Identity) Save(dir string) error {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	m := id.now.Load()
-	keyPEM, err := encodeKey(m.key)
+	keyPEM, err := m.key.encode()
 	if err != nil {
 		return err
 	}
@@ -274,7 +283,7 @@ func (m *material) saveRenewed(dir string) error {
 }
 
 // Request returns a request for a new certificate. The answer is for Install.
-func (id *Identity) Request() ([]byte, error) { return request(id.now.Load().key) }
+func (id *Identity) Request() ([]byte, error) { return id.now.Load().key.request() }
 
 // request returns a certificate request for the key.
 func request(key *ecdsa.PrivateKey) ([]byte, error) {

@@ -110,7 +110,7 @@ func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.Private
 	if err != nil {
 		return Joined{}, err
 	}
-	return Joined{Identity: id, Managers: c.GetManagers()}, nil
+	return Joined{Identity: id, Managers: c.GetManagers()}, id.SetUnlockKey(c.GetUnlockKey())
 }
 
 // Renew requests a new certificate from a manager and installs it. The certificate has the node's current role.

@@ -63,6 +63,9 @@ func (m *material) client(s tls.ConnectionState) (Peer, error) {
 	if len(s.PeerCertificates) == 0 {
 		return Peer{}, nil
 	}
+	if isDelegate(s.PeerCertificates[0]) {
+		return m.delegateClient(s)
+	}
 	return m.identify(s.PeerCertificates, x509.ExtKeyUsageClientAuth, "")
 }
 

@@ -27,7 +27,7 @@ func sign(t *testing.T, c swarmnet.Cluster, id *Identity, s Subject, lifetime ti
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := newIdentity(id.now.Load().key, cert, c.CA.RootCert)
+	out, err := identityOf(id.now.Load().key, cert, c.CA.RootCert)
 	if err != nil {
 		t.Fatal(err)
 	}

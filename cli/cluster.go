@@ -18,7 +18,7 @@ func (a *app) clusterCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "cluster", Aliases: []string{"swarm"},
 		Short: "Make, join and leave a cluster (docker swarm)"})
 	cmd.AddCommand(a.clusterInitCmd(), a.clusterJoinCmd(), a.clusterLeaveCmd(), a.clusterInfoCmd(), a.joinTokenCmd(), a.clusterUpdateCmd(), a.adminCertCmd(),
-		a.clusterBackupCmd(), a.clusterRestoreCmd(), a.clusterCACmd())
+		a.clusterBackupCmd(), a.clusterRestoreCmd(), a.clusterCACmd(), a.unlockCmd(), a.unlockKeyCmd())
 	return cmd
 }
 
@@ -30,6 +30,7 @@ type clusterFlags struct {
 	downAfter                   time.Duration
 	history                     uint32
 	dataPathPort                uint16
+	autolock                    bool
 }
 
 func (f *clusterFlags) add(cmd *cobra.Command) {
@@ -42,6 +43,7 @@ func (f *clusterFlags) add(cmd *cobra.Command) {
 	fl.DurationVar(&f.downAfter, "node-down-after", d.DownAfter, "time without a heartbeat until a node's tasks are replaced")
 	fl.DurationVar(&f.rest, "address-rest", d.AddressRest, "time until a freed address may be allocated again")
 	fl.Uint32Var(&f.history, "task-history-limit", d.TaskHistory, "number of ended tasks to keep for each slot")
+	fl.BoolVar(&f.autolock, "autolock", false, autolockUsage)
 }
 
 // pool returns an address pool with subnets of the requested length. IPv6 subnets are /64 (RFC 4291 section 2.5.1),
@@ -137,20 +139,27 @@ func (a *app) clusterInitCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if f.autolock {
+			if err := checkDaemonKnows(cmd.Context(), local, autolockLevel); err != nil {
+				return err
+			}
+		}
 		if err := root.readForInit(cmd, local); err != nil {
 			return err
 		}
-		r, err := local.Init(cmd.Context(), &pb.InitRequest{CaCert: root.cert, CaKey: root.key,
+		r, err := local.Init(cmd.Context(), &pb.InitRequest{CaCert: root.cert, CaKey: root.key, Autolock: f.autolock,
 			Spec: wire.ClusterSpecToProto(spec), ListenAddr: listen, AdvertiseAddr: advertise, Availability: av})
 		if err != nil {
 			return err
 		}
 		if format != "" {
-			return a.printLine(struct{ Node, AdvertiseAddr, WorkerToken string }{r.GetNodeId(), r.GetAdvertiseAddr(), r.GetWorkerToken()})
+			return a.printLine(struct{ Node, AdvertiseAddr, WorkerToken, UnlockKey string }{
+				r.GetNodeId(), r.GetAdvertiseAddr(), r.GetWorkerToken(), r.GetUnlockKey(),
+			})
 		}
 		fmt.Fprintf(a.stdout, "Cluster initialized: current node (%s) is now a manager.\n\nTo add a worker to this cluster, run on its host:\n\n    swarmnet cluster join --token %s %s\n\nTo add a manager, run `swarmnet cluster join-token manager` and follow what it says.\n",
 			r.GetNodeId(), r.GetWorkerToken(), r.GetAdvertiseAddr())
-		return nil
+		return a.appendUnlockKey(r.GetUnlockKey())
 	}}
 	f.add(cmd)
 	root.add(cmd)
@@ -274,9 +283,19 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 				return err
 			}
 		}
+		if cmd.Flags().Changed("autolock") {
+			if err := checkClusterLevel(cmd.Context(), control, autolockLevel); err != nil {
+				return err
+			}
+		}
 		spec := wire.ClusterSpecToProto(c.Spec)
 		if _, err := control.UpdateCluster(cmd.Context(), &pb.UpdateClusterRequest{Spec: spec, Version: c.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)}); err != nil {
 			return err
+		}
+		if cmd.Flags().Changed("autolock") {
+			if err := a.setAutolock(cmd.Context(), f.autolock); err != nil {
+				return err
+			}
 		}
 		fmt.Fprintln(a.stdout, "Cluster updated.")
 		return nil

@@ -90,7 +90,8 @@ func (i clusterInfo) docker() dockerview.Object {
 		"Name": i.Hostname, "ServerVersion": i.Version, "KernelVersion": i.Kernel, "OSType": "linux",
 		"Swarm": dockerview.Object{
 			"LocalNodeState": i.State, "NodeID": i.Node, "NodeAddr": advertised.Addr(), "Error": i.Error,
-			"ControlAvailable": i.Role == "manager", "Nodes": i.NodeCount, "Managers": i.ManagerCount,
+			"ControlAvailable": i.Role == "manager" && i.State != "locked",
+			"Nodes":            i.NodeCount, "Managers": i.ManagerCount,
 			"RemoteManagers": managers, "Cluster": dockerview.Object{"ID": i.Cluster, "DataPathPort": i.DataPathPort},
 		},
 	}

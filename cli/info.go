@@ -38,6 +38,7 @@ type clusterInfo struct {
 	Repaired                                    uint64
 	FeatureLevel, HighestFeatureLevel           uint32
 	FeatureLevelHeldBy                          []string
+	Autolock                                    bool
 }
 
 func (a *app) clusterInfoCmd() *cobra.Command {
@@ -53,6 +54,7 @@ func (a *app) clusterInfoCmd() *cobra.Command {
 			AdvertiseAddr: r.GetAdvertiseAddr(), DataPathAddr: r.GetVtep(), DataPathPort: r.GetDataPathPort(),
 			Balancer: r.GetBalancer(), BalancerWhy: r.GetBalancerWhy(), Version: r.GetVersion(), Kernel: r.GetKernel(), Features: r.GetFeatures(), Uptime: r.GetUptime().AsDuration(),
 			Repaired: r.GetRepaired(), FeatureLevel: r.GetFeatureLevel(), HighestFeatureLevel: r.GetHighestFeatureLevel(), FeatureLevelHeldBy: r.GetFeatureLevelHeldBy(),
+			Autolock: r.GetAutolock(),
 		}
 		if r.GetRole() != pb.Role_ROLE_UNSPECIFIED {
 			i.Role = strings.ToLower(strings.TrimPrefix(r.GetRole().String(), "ROLE_"))
@@ -81,7 +83,10 @@ func showInfo(w io.Writer, i clusterInfo) {
 		line(" ID", i.Cluster)
 		line(" Node", i.Node)
 		line(" Role", i.Role)
-		if i.Role == "manager" {
+		if i.Autolock {
+			line(" Autolock", "on")
+		}
+		if i.Role == "manager" && i.State != "locked" {
 			line(" Quorum", i.Quorum)
 			line(" Managers", i.ManagerCount)
 			line(" Nodes", i.NodeCount)

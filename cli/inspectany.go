@@ -57,6 +57,9 @@ func (a *app) inspectAny(ctx context.Context, ref string, verbose bool) (any, er
 	}
 	for _, kind := range kinds {
 		obj, err := a.inspectKind(ctx, kind, ref, verbose)
+		if wire.ErrorInfoOf(err).Reason == wire.ReasonLocked {
+			return nil, err
+		}
 		if kind != "sandbox" && status.Code(err) == codes.FailedPrecondition { // this node is no manager
 			return nil, fmt.Errorf("no sandbox of this node and no network %q: "+
 				"`swarmnet ps -a` and `swarmnet network ls` list them", ref)

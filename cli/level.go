@@ -29,11 +29,16 @@ func serviceLevel(s swarmnet.ServiceSpec) uint32 {
 
 // checkDaemonLevel returns an error if the node's daemon is too old for a spec.
 func checkDaemonLevel(ctx context.Context, local pb.LocalClient, t swarmnet.TaskSpec) error {
-	if levelOf(t) == 0 {
+	return checkDaemonKnows(ctx, local, levelOf(t))
+}
+
+// checkDaemonKnows returns an error if the node's daemon does not know a feature level.
+func checkDaemonKnows(ctx context.Context, local pb.LocalClient, level uint32) error {
+	if level == 0 {
 		return nil
 	}
 	info, err := local.Info(ctx, &pb.InfoRequest{})
-	if err == nil && info.GetHighestFeatureLevel() < levelOf(t) {
+	if err == nil && info.GetHighestFeatureLevel() < level {
 		return errors.New("the daemon is older than this command, and would ignore some of these flags: " +
 			"restart it with this version")
 	}

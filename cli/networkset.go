@@ -125,8 +125,8 @@ func (s networkSet) find(ref string) (network, error) {
 		return network{}, fmt.Errorf("%q means %d networks (%s): give more of the id", ref, len(found), describe(found))
 	}
 	if s.clusterErr != nil {
-		return network{}, status.Errorf(status.Code(s.clusterErr),
-			"this node has no network %q, and the cluster could not be asked: %s", ref, explain(s.clusterErr))
+		return network{}, wire.ErrorInfo{Reason: wire.ErrorInfoOf(s.clusterErr).Reason}.Status(status.Code(s.clusterErr),
+			fmt.Sprintf("this node has no network %q, and the cluster could not be asked: %s", ref, explain(s.clusterErr)))
 	}
 	return network{}, status.Errorf(codes.NotFound, "no network %q: `swarmnet network ls` lists them", ref)
 }

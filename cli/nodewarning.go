@@ -7,14 +7,19 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
 )
 
-// nodesWithWarning returns the nodes. It warns of those without gossip, because their status is Ready.
+// nodesWithWarning returns the nodes. It warns of those without gossip and of locked managers, because their status is
+// Ready.
 func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
 	nodes, err := a.nodes(ctx)
 	var names []string
 	for _, n := range nodes {
 		for _, f := range n.Failures {
+			if f.Why == ca.ErrLocked.Error() && n.Status.State == swarmnet.NodeReady {
+				fmt.Fprintf(a.stderr, "Warning: manager %q is locked: run `swarmnet cluster unlock` there\n", n.Name())
+			}
 			if f.Part == swarmnet.PartGossip && n.Status.State == swarmnet.NodeReady {
 				names = append(names, strconv.Quote(n.Name()))
 			}

@@ -128,6 +128,8 @@ func awaited(method string, req any) string {
 			cmp.Or(r.GetAdvertiseAddr(), "the daemon's --advertise-addr"))
 	case *pb.JoinClusterRequest:
 		return "a manager at " + strings.Join(r.GetRemotes(), ", ") + " to admit this node"
+	case *pb.UnlockRequest:
+		return "the key to be checked, and the manager to read its data"
 	case *pb.LeaveRequest:
 		return "the managers to confirm, and for the cluster's tasks on this node to end"
 	}

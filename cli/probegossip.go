@@ -3,13 +3,12 @@ package cli
 import (
 	"fmt"
 	"net/netip"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	assignments "github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/daemon"
 )
 
 // probeGossipCmd returns the command that prints how many peers of a node accept one of its stored gossip keys.
@@ -17,7 +16,7 @@ func (a *app) probeGossipCmd() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{Use: "gossip DATA-DIR", Args: exactly("DATA-DIR")}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		set, err := assignments.Load(filepath.Join(args[0], "agent", "assignments"))
+		set, err := daemon.StoredAssignments(args[0])
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ import (
 func (a *app) forceNewCluster(cmd *cobra.Command, listen, advertise, format string) error {
 	for _, name := range []string{
 		"default-addr-pool", "default-addr-pool-mask-length", "cert-expiry", "dispatcher-heartbeat", "node-down-after", "address-rest",
-		"task-history-limit", "data-path-port", "availability", "ca-cert", "ca-key",
+		"task-history-limit", "data-path-port", "availability", "ca-cert", "ca-key", "autolock",
 	} {
 		if cmd.Flags().Changed(name) {
 			return usagef("--force-new-cluster keeps the cluster's settings: leave --%s out, and see `swarmnet cluster update`", name)
@@ -49,6 +49,7 @@ type recovered struct {
 	LastChange                        time.Time
 	Damage, FormerLog                 string
 	FormerManagers                    []string
+	UnlockKey                         string
 }
 
 // showRecovered says what the new cluster has and what is left to do.
@@ -57,6 +58,7 @@ func (a *app) showRecovered(r *pb.RecoveryResponse, format string) error {
 		return a.printLine(recovered{
 			Node: r.GetNodeId(), AdvertiseAddr: r.GetAdvertiseAddr(), ManagerToken: r.GetManagerToken(), LastChange: r.GetLastChange().AsTime(),
 			Damage: r.GetDamage(), FormerLog: r.GetFormerLog(), FormerManagers: r.GetFormerManagers(),
+			UnlockKey: r.GetUnlockKey(),
 		})
 	}
 	out := a.stdout
@@ -73,7 +75,7 @@ func (a *app) showRecovered(r *pb.RecoveryResponse, format string) error {
 			strings.Join(former, ", "))
 	}
 	fmt.Fprintf(out, "\nTo add a manager to this cluster, run on its host:\n\n    swarmnet cluster join --token %s %s\n", r.GetManagerToken(), r.GetAdvertiseAddr())
-	return nil
+	return a.appendUnlockKey(r.GetUnlockKey())
 }
 
 // addJSONFlag adds --format to a command that changes something. Templates are not possible, because an error in one

@@ -17,7 +17,7 @@ func TestRecoveredAsJSON(t *testing.T) {
 	if err := a.showRecovered(r, "json"); err != nil {
 		t.Fatal(err)
 	}
-	want := `{"Node":"n","AdvertiseAddr":"192.0.2.1:4747","ManagerToken":"t","LastChange":"1970-01-01T00:00:00Z","Damage":"","FormerLog":"","FormerManagers":["n2"]}` + "\n"
+	want := `{"Node":"n","AdvertiseAddr":"192.0.2.1:4747","ManagerToken":"t","LastChange":"1970-01-01T00:00:00Z","Damage":"","FormerLog":"","FormerManagers":["n2"],"UnlockKey":""}` + "\n"
 	if out.String() != want {
 		t.Errorf("got %s, want %s", out.String(), want)
 	}

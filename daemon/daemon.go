@@ -242,6 +242,7 @@ func (d *daemon) localServer() *grpc.Server {
 	ofManager(pb.CA_ServiceDesc, func(m *manager.Manager) any { return m.CAServer() })
 	ofManager(pb.Access_ServiceDesc, func(m *manager.Manager) any { return m.AccessServer() })
 	ofManager(pb.Archive_ServiceDesc, func(m *manager.Manager) any { return m.ArchiveServer() })
+	ofManager(pb.Autolock_ServiceDesc, func(m *manager.Manager) any { return m.AutolockServer() })
 	ofManager(pb.Diagnosis_ServiceDesc, func(m *manager.Manager) any { return m.DiagnosisServer() })
 	manager.ServeStandard(s, func(service string) (serving, known bool) {
 		if service == pb.Control_ServiceDesc.ServiceName {
@@ -263,6 +264,9 @@ func (d *daemon) manager() (*manager.Manager, error) {
 		}
 		return nil, status.Error(codes.FailedPrecondition,
 			why+": make one with `swarmnet cluster init`, or join one with `swarmnet cluster join`")
+	}
+	if m.locked() {
+		return nil, lockedError()
 	}
 	if err := m.managerError(); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%v; %s", err, m.managerCure())

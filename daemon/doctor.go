@@ -15,7 +15,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
-	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
@@ -71,7 +70,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 		if running.agent != nil {
 			set = running.agent.Assigned()
 			sight.PingGossip, sight.Ask = running.agent.PingGossip, askForProbes(running.agent)
-		} else if saved, err := session.Load(filepath.Join(cfg.DataDir, "agent", "assignments")); err == nil {
+		} else if saved, err := StoredAssignments(cfg.DataDir); err == nil {
 			set = saved
 		}
 		addClusterData(&sight, set)
@@ -276,8 +275,10 @@ func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.Doct
 		}
 	}
 	running.Objects = s.objectFacts(a)
-	if m := s.d.current(); m != nil && m.managerError() != nil {
-		running.ManagerErr, running.ManagerCure = m.managerError().Error(), m.managerCure()
+	if m := s.d.current(); m != nil {
+		if err := m.managerError(); err != nil {
+			running.ManagerErr, running.ManagerCure = err.Error(), m.managerCure()
+		}
 	}
 	if mgr, err := s.d.manager(); err == nil {
 		running.Networks, running.Nodes = slices.Collect(mgr.View().Networks()), slices.Collect(mgr.View().Nodes())

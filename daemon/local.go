@@ -22,6 +22,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager"
+	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -68,6 +69,13 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	if err := d.useExternalRoot(&cluster, req, now); err != nil {
 		return nil, err
 	}
+	if req.GetAutolock() {
+		if held := d.cfg.MaxFeatureLevel; held != 0 && held < state.AutolockLevel {
+			return nil, status.Errorf(codes.FailedPrecondition,
+				"autolock needs feature level %d: start the daemon without --max-feature-level", state.AutolockLevel)
+		}
+		cluster.Autolock, cluster.UnlockKeys = true, []string{ca.NewUnlockKey()}
+	}
 	id, node, err := ca.FirstManager(cluster, d.cfg.Hostname, availability(req.GetAvailability()), now, addrs.advertisedHost().String())
 	if err != nil {
 		return nil, err
@@ -84,7 +92,7 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	if err := d.form(ctx, m); err != nil {
 		return nil, err
 	}
-	resp := &pb.InitResponse{NodeId: string(id.NodeID()), AdvertiseAddr: addrs.Advertise}
+	resp := &pb.InitResponse{NodeId: string(id.NodeID()), AdvertiseAddr: addrs.Advertise, UnlockKey: cluster.UnlockKey()}
 	resp.WorkerToken, _ = ca.TokenFor(cluster, swarmnet.RoleWorker)
 	resp.ManagerToken, _ = ca.TokenFor(cluster, swarmnet.RoleManager)
 	return resp, nil
@@ -169,7 +177,7 @@ func (d *daemon) refuseMember(ctx context.Context, verb string) error {
 // clearRemains removes the files of an attempt that was interrupted. It keeps a manager's data, which may be the only
 // copy of a cluster if the node's record was lost.
 func (d *daemon) clearRemains() error {
-	if err := d.renameManagerDir(); err != nil {
+	if err := errors.Join(d.renameManagerDir(), d.keepSealedIdentity()); err != nil {
 		return fmt.Errorf("cannot clear the data directory: %w", err)
 	}
 	for _, sub := range []string{"agent", "identity"} {
@@ -201,6 +209,10 @@ func (s *localServer) Leave(ctx context.Context, req *pb.LeaveRequest) (*pb.Leav
 	}
 	if m == nil {
 		return nil, status.Error(codes.FailedPrecondition, "cluster leave: this node is in no cluster")
+	}
+	if m.locked() && !req.GetForce() {
+		return nil, needsForce("cluster leave: this manager is locked, and the cluster may need it: " +
+			"run `swarmnet cluster unlock` first, or force it")
 	}
 	if m.voters() == 1 && !req.GetForce() {
 		return nil, needsForce("cluster leave: this node is the only manager: the cluster would end, and its networks, services and join tokens would be erased: keep them with `swarmnet cluster backup FILE`, then force it")

@@ -116,6 +116,7 @@ func (m *member) agentConfig() agent.Config {
 		Dial:        m.dial,
 		Managers:    m.managers(),
 		DataDir:     filepath.Join(cfg.DataDir, "agent"),
+		DataKey:     m.id.AgentKey(),
 		CNIDir:      cfg.cniDir(),
 		RunDir:      cfg.RunDir,
 		VTEP:        rec.Addresses.VTEP,
@@ -362,13 +363,14 @@ func (m *member) removeFromHost(ctx context.Context, note func() error) error {
 		return err
 	}
 	dir := m.d.cfg.DataDir
-	errs := []error{os.Remove(recordPath(dir)), ca.Forget(m.d.identityDir())}
+	errs := []error{os.Remove(recordPath(dir))}
 	if errors.Is(errs[0], fs.ErrNotExist) { // an earlier attempt has removed it
 		errs[0] = nil
 	}
 	if m.managerError() != nil { // its data may be the last copy of the cluster
 		errs = append(errs, m.d.renameManagerDir())
 	}
+	errs = append(errs, m.d.keepSealedIdentity(), ca.Forget(m.d.identityDir()))
 	for _, sub := range []string{"agent", "manager"} {
 		errs = append(errs, os.RemoveAll(filepath.Join(dir, sub)))
 	}

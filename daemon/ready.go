@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/ca"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -81,6 +82,9 @@ func (m *member) voters() (n uint32) {
 }
 
 func (m *member) managerError() error {
+	if m.locked() {
+		return ca.ErrLocked
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.managerErr
@@ -94,8 +98,10 @@ func (m *member) describe(info *pb.InfoResponse) {
 	info.Role = pb.Role(m.id.Role()) + 1
 	info.AdvertiseAddr, info.Vtep = rec.Addresses.Advertise, rec.Addresses.VTEP.String()
 	info.Managers = rec.Managers
+	info.Autolock, info.Locked = m.id.Autolock(), m.id.Locked()
+	managerErr := m.managerError()
 	m.mu.Lock()
-	set, ok, managerErr := m.set, m.hasSet, m.managerErr
+	set, ok := m.set, m.hasSet
 	m.mu.Unlock()
 	select {
 	case <-m.ended:
@@ -114,6 +120,9 @@ func (m *member) describe(info *pb.InfoResponse) {
 				info.RunningTasks++
 			}
 		}
+	}
+	if m.locked() {
+		info.State = "locked"
 	}
 	if mgr := m.manager.Load(); mgr != nil && managerErr == nil {
 		info.FeatureLevel = max(info.FeatureLevel, mgr.View().Level())

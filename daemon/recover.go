@@ -49,6 +49,9 @@ func (s recoveryServer) ForceNewCluster(ctx context.Context, req *pb.ForceNewClu
 	if m.id.Role() != swarmnet.RoleManager {
 		return nil, status.Error(codes.FailedPrecondition, "this node is a worker and has no copy of the cluster: run the command on a manager, or restore a backup with `swarmnet cluster restore`")
 	}
+	if m.locked() {
+		return nil, lockedError()
+	}
 	if err := m.sameAddress(req); err != nil {
 		return nil, err
 	}
@@ -143,7 +146,7 @@ func (m *member) awaitEpoch(ctx context.Context, epoch uint64) error {
 func recovered(m *member, r manager.Recovered) *pb.RecoveryResponse {
 	out := &pb.RecoveryResponse{
 		NodeId: string(m.id.NodeID()), AdvertiseAddr: m.record().Addresses.Advertise, LastChange: timestamppb.New(r.LastChange),
-		Damage: r.Damage, FormerManagers: r.Former, FormerLog: r.FormerLog,
+		Damage: r.Damage, FormerManagers: r.Former, FormerLog: r.FormerLog, UnlockKey: r.Cluster.UnlockKey(),
 	}
 	out.WorkerToken, _ = ca.TokenFor(r.Cluster, swarmnet.RoleWorker)
 	out.ManagerToken, _ = ca.TokenFor(r.Cluster, swarmnet.RoleManager)
@@ -263,7 +266,9 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	if err := d.clearRemains(); err != nil {
 		return err
 	}
-	out, err := manager.Restore(manager.Recovery{DataDir: filepath.Join(d.cfg.DataDir, "manager"), Addr: addrs.Advertise, Now: time.Now()}, copied, node)
+	out, err := manager.Restore(manager.Recovery{
+		DataDir: filepath.Join(d.cfg.DataDir, "manager"), Addr: addrs.Advertise, Now: time.Now(), Identity: id,
+	}, copied, node)
 	if err != nil {
 		if cerr := d.clearRemains(); cerr != nil {
 			d.log.Warn("cannot undo a failed restore", "err", cerr)

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/ca"
 )
 
@@ -62,7 +61,7 @@ func checkMembership(ctx context.Context, dataDir string, o ResetOptions) (Reset
 
 // hasWorkers reports whether the node's last assignments list another node that is not down.
 func hasWorkers(dataDir string) bool {
-	set, err := session.Load(filepath.Join(dataDir, "agent", "assignments"))
+	set, err := StoredAssignments(dataDir)
 	for id, n := range set.Nodes {
 		if id != set.Self && n.Status.State != swarmnet.NodeDown {
 			return true

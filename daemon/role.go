@@ -27,7 +27,14 @@ func (m *member) wakeManager() {
 // runManager runs a manager while both the node's certificate and the cluster give it that role.
 func (m *member) runManager(ctx context.Context) error {
 	for ctx.Err() == nil {
-		if m.id.Role() == swarmnet.RoleManager && m.wantedRole() == swarmnet.RoleManager {
+		if m.locked() {
+			if err := m.awaitUnlock(ctx); err != nil {
+				return err
+			}
+			continue
+		}
+		m.unsealWorker()
+		if m.id.Role() == swarmnet.RoleManager && m.wantedRole() == swarmnet.RoleManager && !m.id.Locked() {
 			if err := m.manageOnce(ctx); err != nil {
 				return err
 			}
@@ -46,9 +53,14 @@ func (m *member) runManager(ctx context.Context) error {
 func (m *member) manageOnce(ctx context.Context) error {
 	dir := filepath.Join(m.d.cfg.DataDir, "manager")
 	rec := m.record()
+	former, err := m.d.dataDirs(formerManagerPrefix)
+	if err != nil {
+		return err
+	}
 	mgr, err := manager.New(manager.Config{
 		Identity:      m.id,
 		DataDir:       dir,
+		FormerDirs:    former,
 		ListenAddr:    rec.Addresses.Listen,
 		AdvertiseAddr: rec.Addresses.Advertise,
 		Bootstrap:     m.bootstrap,
@@ -128,7 +140,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 		if c, _ := mgr.View().Cluster(); c.Epoch < m.clusterEpoch() {
 			return m.d.renameManagerDir()
 		}
-		return os.RemoveAll(dir)
+		return manager.Erase(dir)
 	case err != nil:
 		return m.withoutManager(ctx, fmt.Errorf("the manager has stopped: %w", err))
 	}
@@ -170,6 +182,9 @@ func (m *member) withoutManager(ctx context.Context, err error) error {
 // managerCure returns the remedy for a manager that has stopped for good. If the node has a session with another
 // manager, the others have a quorum and so the data. Otherwise, this node's data may be the last copy.
 func (m *member) managerCure() string {
+	if m.locked() {
+		return unlockCure
+	}
 	m.mu.Lock()
 	a, err, self := m.agent, m.managerErr, m.set.Nodes[m.set.Self]
 	m.mu.Unlock()
@@ -185,6 +200,9 @@ func (m *member) managerCure() string {
 		"or `swarmnet cluster restore` with a backup"
 }
 
+// formerManagerPrefix begins the names that renameManagerDir gives.
+const formerManagerPrefix = "manager.old-"
+
 // renameManagerDir renames the directory of the node's manager, unless it is empty. It may be the last copy of a
 // cluster.
 func (d *daemon) renameManagerDir() error {
@@ -192,7 +210,7 @@ func (d *daemon) renameManagerDir() error {
 	if names, err := os.ReadDir(dir); errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0 {
 		return nil
 	}
-	aside := dir + ".old-" + time.Now().UTC().Format("20060102T150405.000")
+	aside := filepath.Join(d.cfg.DataDir, formerManagerPrefix+time.Now().UTC().Format("20060102T150405.000"))
 	if err := os.Rename(dir, aside); err != nil {
 		return err
 	}
@@ -203,6 +221,13 @@ func (d *daemon) renameManagerDir() error {
 func (m *member) setManagerErr(err error) {
 	m.mu.Lock()
 	m.managerErr = err
+	m.mu.Unlock()
+	m.reportManagerErr(err)
+}
+
+// reportManagerErr tells the other managers why this one does not run.
+func (m *member) reportManagerErr(err error) {
+	m.mu.Lock()
 	a := m.agent
 	m.mu.Unlock()
 	if a != nil {

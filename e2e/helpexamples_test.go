@@ -68,6 +68,7 @@ var exampleNeeds = map[string]string{
 	"cluster join-token rm":       "s cluster join-token --uses 1 worker",
 	"cluster restore cluster":     "s cluster backup cluster.backup; s cluster leave --force",
 	"cluster restore --pass":      "s cluster backup --passphrase-file secret sealed.backup; s cluster leave --force",
+	"cluster unlock-key":          "s cluster update --autolock",
 	"kill -s":                     "box web; box proxy",
 	"network connect --alias":     "s network disconnect app db",
 	"network connect --ip":        "s network create --subnet 10.20.0.0/24 back",
@@ -102,7 +103,7 @@ var (
 	// imageExample matches the examples that need containerd.
 	imageExample = regexp.MustCompile(`--image |swarmnet (image|volume) `)
 	// membersExample matches the examples that change the members of the cluster.
-	membersExample = regexp.MustCompile(`^(cluster (init|join|leave|restore)|node (promote|demote|rm))$|^daemon`)
+	membersExample = regexp.MustCompile(`^(cluster (init|join|leave|restore|unlock)|node (promote|demote|rm))$|^daemon`)
 )
 
 // exampleDir returns a working directory with the files and programs that examples name.
@@ -235,6 +236,10 @@ func membersExampleOnOwnLab(t *testing.T, line string) {
 		line = "echo " + token + " >worker.token; " + strings.Replace(line, "TOKEN", token, 1)
 	case strings.HasSuffix(line, " leave"):
 		c, node = managerWithWorkers(t, 1), "n2"
+	case strings.Contains(line, " unlock "):
+		c = managerWithWorkers(t, 0)
+		line = "echo " + c.unlockKeyIn(c.must("n1", "cluster", "update", "--autolock")) + " >unlock.key; " + line
+		c.crashDaemon("n1", "locked")
 	case strings.Contains(line, " node "):
 		c = managerWithWorkers(t, 2)
 		if strings.HasSuffix(line, "rm n3") {

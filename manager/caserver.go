@@ -74,7 +74,11 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 			return nil, err
 		}
 	}
-	return s.answer(cluster, cert, id, role), nil
+	out := s.answer(cluster, cert, id, role)
+	if role == swarmnet.RoleManager { // so that its key never reaches its disk unsealed
+		out.UnlockKey = cluster.UnlockKey()
+	}
+	return out, nil
 }
 
 // Renew signs a new certificate for the calling node, with the role in its spec. A demoted manager gets one only after

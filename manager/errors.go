@@ -22,7 +22,11 @@ func (m *Manager) rpcError(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, raftnode.ErrNoQuorum):
-		return wire.ErrorInfo{Reason: wire.ReasonNoQuorum}.Status(codes.Unavailable, noQuorum(m.Raft()))
+		why := noQuorum(m.Raft())
+		if m.unlockKey() != "" {
+			why += "; managers that have restarted are locked: run `swarmnet cluster unlock` there"
+		}
+		return wire.ErrorInfo{Reason: wire.ReasonNoQuorum}.Status(codes.Unavailable, why)
 	case errors.Is(err, raftnode.ErrOverloaded):
 		return status.Error(codes.ResourceExhausted, raftnode.ErrOverloaded.Error())
 	case errors.Is(err, raftnode.ErrDiskFull):

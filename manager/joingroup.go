@@ -25,7 +25,7 @@ type startOptions struct {
 // loadOrJoin returns this manager's raft identity. It loads the existing one, creates the first one of a new group, or
 // joins the existing group.
 func (m *Manager) loadOrJoin(ctx context.Context) (startOptions, error) {
-	s, err := loadRaftIdentity(m.cfg.FS, m.cfg.DataDir)
+	s, err := openRaftIdentity(m.cfg.FS, m.cfg.DataDir, m.cfg.Identity)
 	switch {
 	case err == nil && m.cfg.Bootstrap == nil && !hasLog(m.cfg.FS, s.raftDir(m.cfg.DataDir)) && len(m.cfg.JoinVia) > 0:
 		// The entries that this member had acknowledged are missing: its log was lost, or removed after a quarantine.
@@ -38,7 +38,7 @@ func (m *Manager) loadOrJoin(ctx context.Context) (startOptions, error) {
 		return startOptions{}, err
 	case m.cfg.Bootstrap != nil:
 		s = newRaftIdentity(firstRaftID)
-		return startOptions{raftIdentity: s, Bootstrap: true}, s.save(m.cfg.FS, m.cfg.DataDir)
+		return startOptions{raftIdentity: s, Bootstrap: true}, s.saveFor(m.cfg.FS, m.cfg.DataDir, m.cfg.Identity)
 	case len(m.cfg.JoinVia) == 0:
 		return startOptions{}, fmt.Errorf("%s has no identity for the group of managers, and knows no manager to join through", m.cfg.DataDir)
 	}
@@ -85,12 +85,15 @@ func (m *Manager) joinGroup(ctx context.Context) (startOptions, error) {
 
 // saveJoined stores the raft identity that the leader has given to this manager.
 func (m *Manager) saveJoined(resp *pb.JoinGroupResponse) (startOptions, error) {
+	if err := m.sealDisk(resp.GetUnlockKey()); err != nil { // before any state reaches the disk
+		return startOptions{}, err
+	}
 	s := newRaftIdentity(resp.GetRaftId()).inNewDir(m.cfg.FS, m.cfg.DataDir)
 	p := startOptions{raftIdentity: s}
 	for _, one := range resp.GetMembers() {
 		p.peers = append(p.peers, raftnode.Peer{ID: one.GetRaftId(), NodeID: one.GetNodeId(), Addr: one.GetAddr()})
 	}
-	return p, s.save(m.cfg.FS, m.cfg.DataDir)
+	return p, s.saveFor(m.cfg.FS, m.cfg.DataDir, m.cfg.Identity)
 }
 
 func (m *Manager) requestJoin(ctx context.Context, addr string) (*pb.JoinGroupResponse, error) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,8 @@ type Config struct {
 	DataDir       string
 	ListenAddr    string // HOST:PORT of the mTLS listener
 	AdvertiseAddr string // HOST:PORT at which others reach it; default: that of the listener
+	// FormerDirs are data directories of former managers on this node. Autolock seals them, too.
+	FormerDirs []string
 	// Bootstrap creates a new cluster if DataDir contains none.
 	Bootstrap *Bootstrap
 	// JoinVia lists managers (HOST:PORT) through which to join the group if DataDir contains no raft identity.
@@ -68,6 +71,7 @@ type Manager struct {
 	ca          *caServer
 	node        atomic.Pointer[raftnode.Node] // nil until Run has opened it
 	levels      levels
+	sealing     sync.Mutex // held while the unlock key is applied to the disk
 	shared      sharedEntries
 	removed     chan struct{}
 	ready       chan struct{}
@@ -174,6 +178,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return m.closeRetired(gctx) })
 	g.Go(func() error { return m.start(gctx) })
+	g.Go(func() error { return m.followAutolock(gctx) })
 	g.Go(func() error { return m.findMembers(gctx, node) })
 	err = g.Wait()
 	if errors.Is(err, raftnode.ErrRemoved) {
@@ -230,6 +235,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	pb.RegisterControlServer(s, m.control)
 	pb.RegisterAccessServer(s, m.AccessServer())
 	pb.RegisterArchiveServer(s, m.ArchiveServer())
+	pb.RegisterAutolockServer(s, m.AutolockServer())
 	pb.RegisterDiagnosisServer(s, m.DiagnosisServer())
 	pb.RegisterDispatcherServer(s, m.dispatcher)
 	pb.RegisterRaftMembershipServer(s, membershipServer{m: m})

@@ -67,7 +67,7 @@ func (s membershipServer) Join(ctx context.Context, req *pb.JoinGroupRequest) (*
 	if err := node.AddLearner(ctx, raftnode.Peer{ID: raftID, NodeID: string(id), Addr: req.GetAddr()}); err != nil {
 		return nil, s.m.rpcError(err)
 	}
-	resp := &pb.JoinGroupResponse{RaftId: raftID, LeaderAddr: s.m.cfg.AdvertiseAddr}
+	resp := &pb.JoinGroupResponse{RaftId: raftID, LeaderAddr: s.m.cfg.AdvertiseAddr, UnlockKey: s.m.unlockKey()}
 	for _, p := range node.Status().Members {
 		resp.Members = append(resp.Members, &pb.RaftMember{RaftId: p.ID, NodeId: p.NodeID, Addr: p.Addr, Voter: p.Voter})
 	}

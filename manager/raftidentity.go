@@ -20,6 +20,8 @@ import (
 type raftIdentity struct {
 	ID  uint64 // the member's raft id
 	Key []byte // 32 bytes; encrypts the log and the snapshots
+	// SealedKey replaces Key in the file if autolock is on: see openRaftIdentity.
+	SealedKey []byte `json:",omitempty"`
 	// Dir is the directory of the log and the snapshots, relative to the manager's directory; default: raft.
 	Dir string `json:",omitempty"`
 	// Former lists the other managers of the cluster from before this manager formed a new group. It notifies them.
@@ -70,7 +72,7 @@ func loadRaftIdentity(fsys vfs.FS, dir string) (raftIdentity, error) {
 		return raftIdentity{}, fmt.Errorf("cannot read %s: %w", name, err)
 	}
 	var s raftIdentity
-	if err := json.Unmarshal(b, &s); err != nil || s.ID == 0 || len(s.Key) != 32 {
+	if err := json.Unmarshal(b, &s); err != nil || s.ID == 0 || len(s.Key) != 32 && s.SealedKey == nil {
 		return raftIdentity{}, fmt.Errorf("%w: %s is damaged", raftnode.ErrQuarantined, name)
 	}
 	return s, nil

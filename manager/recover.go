@@ -20,6 +20,8 @@ type Recovery struct {
 	DataDir string // the manager's directory: see Config
 	Addr    string // HOST:PORT at which others will reach the manager
 	Now     time.Time
+	// Identity is the node of a Restore. It is only needed with autolock.
+	Identity *ca.Identity
 
 	segmentSize int64 // see raftnode.Config
 }
@@ -38,7 +40,7 @@ type Recovered struct {
 // contains either the unchanged manager or the complete new group.
 func ForceNewCluster(r Recovery, id *ca.Identity) (Recovered, error) {
 	r.FS = cmp.Or[vfs.FS](r.FS, vfs.OS{})
-	old, err := loadRaftIdentity(r.FS, r.DataDir)
+	old, err := openRaftIdentity(r.FS, r.DataDir, id)
 	if errors.Is(err, errNoRaftIdentity) {
 		return Recovered{}, fmt.Errorf("%s holds no copy of the cluster", r.DataDir)
 	}
@@ -62,11 +64,11 @@ func ForceNewCluster(r Recovery, id *ca.Identity) (Recovered, error) {
 	}
 	// The former log can only be read with its key, so store the old identity beside it.
 	former := old.raftDir(r.DataDir)
-	if err := old.save(r.FS, former); err != nil {
+	if err := old.saveFor(r.FS, former, id); err != nil {
 		return Recovered{}, err
 	}
 	out.Damage, out.FormerLog = log.Damage, former
-	return out, s.save(r.FS, r.DataDir)
+	return out, s.saveFor(r.FS, r.DataDir, id)
 }
 
 // Restore creates the directory of the first manager of a cluster that continues from a copy of its state. The
@@ -78,7 +80,7 @@ func Restore(r Recovery, copied *state.State, node swarmnet.Node) (Recovered, er
 	if err != nil {
 		return Recovered{}, err
 	}
-	return out, s.save(r.FS, r.DataDir)
+	return out, s.saveFor(r.FS, r.DataDir, r.Identity)
 }
 
 // succeed writes the log of the new group. The log takes effect when the returned identity is saved. The new manager

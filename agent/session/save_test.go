@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"github.com/swarmnet/swarmnet/internal/sealed"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -24,7 +25,7 @@ func TestASlowDiskPutsOffNoSaving(t *testing.T) {
 		saving.Go(func() { s.saveSets(ctx, due) })
 		stored := func() uint64 {
 			synctest.Wait()
-			got, err := Load(path)
+			got, err := Load(path, sealed.Key{})
 			if err != nil {
 				t.Fatal(err)
 			}

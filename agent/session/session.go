@@ -18,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/sealed"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -32,6 +33,8 @@ type Config struct {
 	Describe func() swarmnet.NodeDescription
 	// Path is the file for the last set. If it is empty, the set is not saved.
 	Path string
+	// Key seals that file.
+	Key sealed.Key
 	// Diff compares the node's kernel with the desired state. If it is nil, managers cannot request that.
 	Diff func(ctx context.Context) (swarmnet.NodeDiff, error)
 	// Trace and Drift answer the questions of these names. They may be nil, too.
@@ -83,7 +86,7 @@ func New(cfg Config) *Session {
 	if cfg.Path == "" {
 		return s
 	}
-	set, err := Load(cfg.Path)
+	set, err := Load(cfg.Path, cfg.Key)
 	switch {
 	case err == nil:
 		s.set, s.have = set, true
@@ -184,7 +187,7 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 		s.saving.Lock()
 		defer s.saving.Unlock()
 		began := time.Now()
-		err := save(s.cfg.Path, s.Read().Set)
+		err := save(s.cfg.Path, s.cfg.Key, s.Read().Set)
 		took := time.Since(began)
 		if err == nil {
 			err = s.fsync(s.cfg.Path)

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/sealed"
 	"github.com/swarmnet/swarmnet/internal/testwait"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -246,7 +247,7 @@ func TestSessionStartsFromDisk(t *testing.T) {
 	tk.complete(t, set(5, "a"))
 	waitRevision(t, s, 5)
 	for deadline := testwait.Deadline(); ; time.Sleep(time.Millisecond) {
-		if stored, err := Load(path); err == nil && stored.Revision == 5 {
+		if stored, err := Load(path, sealed.Key{}); err == nil && stored.Revision == 5 {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatal(err)
@@ -275,7 +276,7 @@ func TestSessionStartsFromDisk(t *testing.T) {
 
 func TestDamagedFileIsPassedOver(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "assignments")
-	if err := save(path, set(5, "a")); err != nil {
+	if err := save(path, sealed.Key{}, set(5, "a")); err != nil {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
@@ -286,7 +287,7 @@ func TestDamagedFileIsPassedOver(t *testing.T) {
 		if err := os.WriteFile(path, whole[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Load(path); err == nil {
+		if _, err := Load(path, sealed.Key{}); err == nil {
 			t.Fatalf("the first %d octets were taken for a set", n)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/sealed"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -23,21 +24,23 @@ const magic = "swarmnet assignments 1\n"
 // because it would set them up without encryption.
 const magicEncrypted = "swarmnet assignments 2\n"
 
+// magicSealed begins the file from feature level sealedLevel on. It is followed by the sealed body. Below that level,
+// the node may go back to a version that only reads the other forms.
+const (
+	magicSealed = "swarmnet assignments 3\n"
+	sealedLevel = 3
+)
+
 // save replaces the file of the last assignment set. After a crash of the daemon, the file contains either the old or
 // the new set completely. After a crash of the host, it contains the set of the last call of fsync, or is damaged
 // and ignored.
-func save(path string, set swarmnet.AssignmentSet) error {
+func save(path string, key sealed.Key, set swarmnet.AssignmentSet) error {
 	body, err := proto.Marshal(wire.AssignmentSetToProto(set))
 	if err != nil {
 		return err
 	}
-	sum := sha256.Sum256(body)
-	first := magic
-	if set.Cluster.Encryption.Port != 0 {
-		first = magicEncrypted
-	}
 	tmp := path + ".tmp"
-	if err := os.WriteFile(tmp, bytes.Join([][]byte{[]byte(first), sum[:], body}, nil), 0o600); err != nil { // the set contains keys
+	if err := os.WriteFile(tmp, pack(body, key, set.Cluster), 0o600); err != nil { // the set contains keys
 		return err
 	}
 	return os.Rename(tmp, path)
@@ -57,21 +60,14 @@ func fsync(path string) error {
 }
 
 // Load reads the file of the last assignment set. The error is os.ErrNotExist if there is none.
-func Load(path string) (swarmnet.AssignmentSet, error) {
+func Load(path string, key sealed.Key) (swarmnet.AssignmentSet, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return swarmnet.AssignmentSet{}, err
 	}
-	b, ok := bytes.CutPrefix(b, []byte(magic))
-	if !ok {
-		b, ok = bytes.CutPrefix(b, []byte(magicEncrypted))
-	}
-	if !ok || len(b) < sha256.Size {
-		return swarmnet.AssignmentSet{}, fmt.Errorf("%s is not a file of assignments", path)
-	}
-	body := b[sha256.Size:]
-	if sha256.Sum256(body) != [sha256.Size]byte(b[:sha256.Size]) {
-		return swarmnet.AssignmentSet{}, fmt.Errorf("%s is damaged: its digest does not match", path)
+	body, err := unpack(b, key)
+	if err != nil {
+		return swarmnet.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
 	}
 	var m pb.Assignments
 	if err := proto.Unmarshal(body, &m); err != nil {
@@ -82,4 +78,36 @@ func Load(path string) (swarmnet.AssignmentSet, error) {
 		return swarmnet.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
 	}
 	return set, nil
+}
+
+// pack returns the content of the file for a body.
+func pack(body []byte, key sealed.Key, c swarmnet.ClusterView) []byte {
+	if c.FeatureLevel >= sealedLevel {
+		return key.Seal([]byte(magicSealed), body)
+	}
+	sum := sha256.Sum256(body)
+	first := magic
+	if c.Encryption.Port != 0 {
+		first = magicEncrypted
+	}
+	return bytes.Join([][]byte{[]byte(first), sum[:], body}, nil)
+}
+
+// unpack returns the body in a file of any form.
+func unpack(b []byte, key sealed.Key) ([]byte, error) {
+	if rest, ok := bytes.CutPrefix(b, []byte(magicSealed)); ok {
+		return key.Open(rest)
+	}
+	b, ok := bytes.CutPrefix(b, []byte(magic))
+	if !ok {
+		b, ok = bytes.CutPrefix(b, []byte(magicEncrypted))
+	}
+	if !ok || len(b) < sha256.Size {
+		return nil, errors.New("it is not a file of assignments")
+	}
+	body := b[sha256.Size:]
+	if sha256.Sum256(body) != [sha256.Size]byte(b[:sha256.Size]) {
+		return nil, errors.New("it is damaged: its digest does not match")
+	}
+	return body, nil
 }

@@ -113,7 +113,7 @@ func (x *tx) mayDemote(n swarmnet.Node) *Rejection {
 	for o := range x.s.Nodes() {
 		if o.ID != n.ID && o.Spec.Role == swarmnet.RoleManager {
 			left++
-			if o.Status.State == swarmnet.NodeReady {
+			if o.Status.State == swarmnet.NodeReady && !x.managerStopped(o) {
 				ready++
 			}
 		}

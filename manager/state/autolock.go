@@ -1,6 +1,10 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
 
 // SetUnlockKey turns autolock on with a key, or off if Key is empty.
 type SetUnlockKey struct{ Key string }
@@ -21,4 +25,13 @@ func (c SetUnlockKey) apply(x *tx) *Rejection {
 	}
 	x.putCluster(v)
 	return nil
+}
+
+// AutolockLevel is the feature level that autolock needs.
+const AutolockLevel = 3
+
+// managerStopped reports whether a node's manager is locked or damaged. The node may be ready, but it does not vote.
+func (x *tx) managerStopped(n swarmnet.Node) bool {
+	return x.s.Level() >= AutolockLevel &&
+		slices.ContainsFunc(n.Failures, func(f swarmnet.PartFailure) bool { return f.Part == swarmnet.PartManager })
 }

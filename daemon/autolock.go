@@ -1,0 +1,155 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/ca"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+const unlockCure = "run `swarmnet cluster unlock` on this node, and give it the unlock key"
+
+// locked reports whether the node's manager waits for the unlock key.
+func (m *member) locked() bool { return m.id.Locked() && m.id.Role() == swarmnet.RoleManager }
+
+func lockedError() error {
+	why := ca.ErrLocked.Error() + ": " + unlockCure
+	return wire.ErrorInfo{Reason: wire.ReasonLocked}.Status(codes.FailedPrecondition, why)
+}
+
+// awaitUnlock returns when the node is unlocked or demoted, or ctx ends.
+func (m *member) awaitUnlock(ctx context.Context) error {
+	m.log.Warn("this manager is locked, and the node goes on as a worker: " + unlockCure)
+	m.reportManagerErr(ca.ErrLocked)
+	for m.locked() {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.managerWake:
+		}
+	}
+	m.reportManagerErr(nil)
+	if m.id.Role() != swarmnet.RoleManager { // the data cannot be read, so it may have changes that the others lack
+		return m.d.renameManagerDir()
+	}
+	return nil
+}
+
+func (s *localServer) Unlock(ctx context.Context, req *pb.UnlockRequest) (*pb.UnlockResponse, error) {
+	key, err := ca.ParseUnlockKey(req.GetUnlockKey())
+	if err != nil {
+		return nil, badRequest(err)
+	}
+	m := s.d.current()
+	if m == nil || !m.id.Locked() {
+		return nil, status.Error(codes.FailedPrecondition, "this node is not locked")
+	}
+	err = m.id.Unlock(key)
+	switch {
+	case errors.Is(err, ca.ErrWrongUnlockKey):
+		if !m.unlockWithFormer(ctx, key) {
+			m.log.Warn("refused a wrong unlock key")
+			return nil, status.Errorf(codes.InvalidArgument, "%v: give the key that `swarmnet cluster unlock-key` "+
+				"shows on an unlocked manager, or the one that was valid when this manager last ran", err)
+		}
+	case err != nil:
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	m.log.Info("this node is unlocked")
+	m.wakeManager()
+	s.d.awaitManagerStart(ctx)
+	return &pb.UnlockResponse{}, nil
+}
+
+// unlockWithFormer unlocks a node that has missed a rotation. The other managers have its key, sealed with the newest.
+func (m *member) unlockWithFormer(ctx context.Context, newest string) bool {
+	ask := func(ctx context.Context, addr string) bool {
+		conn, err := m.dial(ctx, addr)
+		if err != nil {
+			return false
+		}
+		defer conn.Close()
+		r, err := pb.NewAutolockClient(conn).FormerKeys(ctx, &pb.FormerKeysRequest{})
+		if err != nil {
+			return false
+		}
+		keys, err := ca.OpenFormerKeys(r.GetSealed(), newest)
+		return err == nil && slices.ContainsFunc(keys, func(key string) bool { return m.id.Unlock(key) == nil })
+	}
+	return firstOf(ctx, m.managers(), m.record().Addresses.Advertise, ask) != ""
+}
+
+// awaitManagerStart waits until the manager has read its data, so that it takes the user's next command. It does not
+// wait for a quorum, because the other managers may be locked, too.
+func (d *daemon) awaitManagerStart(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	for _, err := d.manager(); status.Code(err) == codes.Unavailable; _, err = d.manager() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}
+
+// unsealWorker stores the key of a demoted manager unsealed. While the node keeps a manager's data, the key stays
+// sealed, because it opens that data.
+func (m *member) unsealWorker() {
+	if m.id.Role() != swarmnet.RoleWorker || m.id.UnlockKey() == "" {
+		return
+	}
+	if dirs, err := m.d.dataDirs("manager"); err != nil || len(dirs) > 0 {
+		return
+	}
+	if err := m.id.SetUnlockKey(""); err != nil {
+		m.log.Warn("the key of this former manager stays sealed", "err", err)
+	}
+}
+
+// dataDirs returns the subdirectories of the data directory whose names begin with prefix.
+func (d *daemon) dataDirs(prefix string) (dirs []string, err error) {
+	entries, err := os.ReadDir(d.cfg.DataDir)
+	for _, e := range entries {
+		dir := filepath.Join(d.cfg.DataDir, e.Name())
+		if st, err := os.Stat(dir); err == nil && st.IsDir() && strings.HasPrefix(e.Name(), prefix) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs, err
+}
+
+// keepSealedIdentity copies a sealed identity to the data of former managers, which cannot be read without it. It is
+// called before the node forgets its identity.
+func (d *daemon) keepSealedIdentity() error {
+	id, err := ca.Load(d.identityDir())
+	if err != nil || !id.Autolock() {
+		return nil
+	}
+	dirs, err := d.dataDirs(formerManagerPrefix)
+	for _, dir := range dirs {
+		err = errors.Join(err, id.Save(filepath.Join(dir, "identity-"+swarmnet.ShortID(id.NodeID()))))
+	}
+	return err
+}
+
+// StoredAssignments reads the node's last assignments without a daemon.
+func StoredAssignments(dataDir string) (swarmnet.AssignmentSet, error) {
+	id, err := ca.Load(filepath.Join(dataDir, "identity"))
+	if err != nil {
+		return swarmnet.AssignmentSet{}, err
+	}
+	return session.Load(filepath.Join(dataDir, "agent", "assignments"), id.AgentKey())
+}
