@@ -32,6 +32,9 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"names":  askForNames,
 	"write":  writeLoad,
 
+	"beacon":   beacon,
+	"arrivals": arrivals,
+
 	"program": programNode,
 	"know":    knowEndpoints,
 	"publish": publish,
