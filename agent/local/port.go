@@ -13,7 +13,7 @@ const firstPort = 49152
 // an error. Fixed ports are assigned first, then those from a range.
 func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 	out := make([]swarmnet.PortSpec, len(sb.Spec.Ports))
-	var own []swarmnet.PortSpec
+	own := portsByNumber{}
 	for i, p := range sb.Spec.Ports {
 		if p.Published == 0 || p.PublishedTo != 0 {
 			continue
@@ -21,7 +21,7 @@ func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 		if who := s.portHolder(sb.ID, p, own, env); who != "" {
 			return nil, refuse(Refused, "port %d/%s of this host is taken by %s: publish another", p.Published, p.Protocol, who)
 		}
-		out[i], own = p, append(own, p)
+		out[i], own[p.Published] = p, append(own[p.Published], p)
 	}
 	for _, some := range []bool{true, false} {
 		for i, p := range sb.Spec.Ports {
@@ -32,14 +32,17 @@ func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 			if err != nil {
 				return nil, err
 			}
-			out[i], own = got, append(own, got)
+			out[i], own[got.Published] = got, append(own[got.Published], got)
 		}
 	}
 	return out, nil
 }
 
+// portsByNumber has ports by their published number, because only those with the same one can clash.
+type portsByNumber map[uint16][]swarmnet.PortSpec
+
 // choosePort returns the first free port of a range.
-func (s State) choosePort(sb Sandbox, p swarmnet.PortSpec, own []swarmnet.PortSpec, env Env) (swarmnet.PortSpec, error) {
+func (s State) choosePort(sb Sandbox, p swarmnet.PortSpec, own portsByNumber, env Env) (swarmnet.PortSpec, error) {
 	first, last := int(p.Published), int(p.PublishedTo)
 	if p.Published == 0 {
 		first, last = firstPort, 1<<16-1
@@ -59,8 +62,8 @@ func (s State) choosePort(sb Sandbox, p swarmnet.PortSpec, own []swarmnet.PortSp
 	return p, refuse(Refused, "no port from %d to %d/%s of this host is free, the first is taken by %s: name one", first, last, p.Protocol, who)
 }
 
-func (s State) portHolder(id swarmnet.TaskID, p swarmnet.PortSpec, own []swarmnet.PortSpec, env Env) string {
-	for _, q := range own {
+func (s State) portHolder(id swarmnet.TaskID, p swarmnet.PortSpec, own portsByNumber, env Env) string {
+	for _, q := range own[p.Published] {
 		if p.Clashes(q) {
 			return "another port of the same sandbox"
 		}

@@ -66,8 +66,10 @@ func (p *planner) ports(v swarmnet.Service) ([]swarmnet.PortSpec, bool) {
 			out[i].Published = kept(v.Ports, q, out)
 		}
 	}
+	tried := map[swarmnet.Protocol]int{} // no number needs a second try
 	for i, q := range out {
-		for port := swarmnet.FirstDynamicPort; out[i].Published == 0; port++ {
+		for ; out[i].Published == 0; tried[q.Protocol]++ {
+			port := swarmnet.FirstDynamicPort + tried[q.Protocol]
 			if port > swarmnet.LastDynamicPort {
 				return nil, false
 			}

@@ -245,10 +245,12 @@ func (c AllocateService) apply(x *tx) *Rejection {
 			return reject(InvalidArgument, "address %s is given to service %s twice", vip.Addr, v.Spec.Name)
 		}
 	}
-	for i, p := range c.Ports {
-		if p.Published == 0 || !wants(v.Spec, p) || slices.ContainsFunc(c.Ports[:i], func(q swarmnet.PortSpec) bool { return q.Clashes(p) }) {
+	byNumber := map[uint16][]swarmnet.PortSpec{}
+	for _, p := range c.Ports {
+		if p.Published == 0 || !wants(v.Spec, p) || slices.ContainsFunc(byNumber[p.Published], p.Clashes) {
 			return reject(InvalidArgument, "service %s does not ask for port %s", v.Spec.Name, p)
 		}
+		byNumber[p.Published] = append(byNumber[p.Published], p)
 	}
 	if r := x.checkPorts(v.ID, c.Ports); r != nil {
 		return r
