@@ -30,6 +30,8 @@ func TestE2ELimitedJoinTokens(t *testing.T) {
 	c.refused("n1", 1, []string{"does not exist"}, "cluster", "join-token", "rm", "nothing")
 	c.bash("n3", "swarmnet cluster join --token-file "+dir+"/manager 192.0.2.1", "as a manager")
 	c.awaitOutput("n3", list, "manager Valid 1$")
+	c.must("n1", "cluster", "ca", "--rotate")
+	c.awaitOutput("n1", list, "manager Of a former root 1$")
 }
 
 // TestE2EGossipKeys removes n5. n2 runs the old version if there is one, n3 reaches no manager, and n4 is off.

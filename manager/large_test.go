@@ -53,8 +53,8 @@ func TestLargeServiceIsPlanned(t *testing.T) {
 func TestTooLargeChangeIsRefused(t *testing.T) {
 	m := initCluster(t)
 	control := m.admin(t)
-	labels := map[string]string{"a": strings.Repeat("x", maxChange)}
-	_, err := control.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: "big", Labels: labels}})
+	spec := &pb.NetworkSpec{Name: "big", Driver: strings.Repeat("x", maxChange)} // this field has no limit of its own
+	_, err := control.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: spec})
 	want := fmt.Sprintf("may have %d", maxChange)
 	if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 		t.Fatalf("got %v, want one line with %q", err, want)
