@@ -93,7 +93,8 @@ func (a *app) listAdminCerts(ctx context.Context) (rows []adminCertRow, unlisted
 		return nil, false, err
 	}
 	slices.SortFunc(list.GetCerts(), func(x, y *pb.AdminCert) int {
-		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), cmp.Compare(x.GetMeta().GetCreated(), y.GetMeta().GetCreated()))
+		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()),
+			cmp.Compare(x.GetMeta().GetCreated(), y.GetMeta().GetCreated()))
 	})
 	for _, m := range list.GetCerts() {
 		c, err := wire.AdminCertFromProto(m)

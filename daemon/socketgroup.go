@@ -30,8 +30,8 @@ func (c Config) socketGroup() (int, error) {
 	}
 	n, err := strconv.ParseUint(id, 10, 32)
 	if err != nil || n == math.MaxUint32 {
-		return 0, fmt.Errorf("--socket-group %q: /etc/group has no such group: make it with groupadd, or give its number",
-			c.SocketGroup)
+		return 0, fmt.Errorf("--socket-group %q: /etc/group has no such group: "+
+			"make it with groupadd, or give its number", c.SocketGroup)
 	}
 	return int(n), nil
 }

@@ -47,7 +47,9 @@ func userOf(conn net.Conn) (string, error) {
 		return "", err
 	}
 	var cred *unix.Ucred
-	closed := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	closed := raw.Control(func(fd uintptr) {
+		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	})
 	if err := errors.Join(closed, err); err != nil {
 		return "", err
 	}

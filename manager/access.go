@@ -99,7 +99,8 @@ func (s accessServer) ListAdminCerts(ctx context.Context, _ *pb.ListAdminCertsRe
 func (s accessServer) RevokeAdminCerts(ctx context.Context, req *pb.RevokeAdminCertsRequest,
 ) (*pb.RevokeAdminCertsResponse, error) {
 	if req.GetUnlisted() == (req.GetRef() != "") {
-		return nil, status.Error(codes.InvalidArgument, "which certificates? give a name or an id, or else the unlisted ones")
+		return nil, status.Error(codes.InvalidArgument,
+			"which certificates? give a name or an id, or else the unlisted ones")
 	}
 	var cmd state.Command = state.RevokeAdminCerts{Ref: req.GetRef()}
 	if req.GetUnlisted() {

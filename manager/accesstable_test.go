@@ -62,7 +62,8 @@ func tableCallers(t *testing.T, m1, peer *running) []tableCaller {
 	add := func(column string, member, removed, expired, others *ca.Identity, removedRaftID uint64) {
 		all = append(all, tableCaller{column, "member", member, peer.Raft().ID},
 			tableCaller{column, "removed", removed, removedRaftID},
-			tableCaller{column, "expired", expired, peer.Raft().ID}, tableCaller{column, foreign, others, peer.Raft().ID})
+			tableCaller{column, "expired", expired, peer.Raft().ID},
+			tableCaller{column, foreign, others, peer.Raft().ID})
 	}
 	var expiring *ca.Identity
 	for role := range swarmnet.AdminFull + 1 {
@@ -103,7 +104,7 @@ func tableCallers(t *testing.T, m1, peer *running) []tableCaller {
 	return all
 }
 
-// dial connects to a manager. The caller trusts it whatever its own certificate is, so that any refusal is the manager's.
+// dial connects to a manager. The caller trusts it with any certificate, so that any refusal is the manager's.
 func (c tableCaller) dial(t *testing.T, m *running) *grpc.ClientConn {
 	config := m.cfg.Identity.ClientTLS()
 	config.GetClientCertificate = nil
@@ -160,7 +161,7 @@ func TestAccessTable(t *testing.T) {
 		delete(unused, name)
 		if table[name] != nil {
 			rows[method] = table[name]
-		} else if err := firstAnswer(t.Context(), admin, method, &emptypb.Empty{}); status.Code(err) != codes.Unimplemented {
+		} else if status.Code(firstAnswer(t.Context(), admin, method, &emptypb.Empty{})) != codes.Unimplemented {
 			t.Errorf("%s has no row in docs/access.md", name)
 		}
 	}
@@ -179,7 +180,8 @@ func TestAccessTable(t *testing.T) {
 					admitted = false
 				}
 				if want := strings.Contains(rows[method][c.column], c.condition); admitted != want {
-					t.Errorf("%s by %s (%s): admitted %t, want %t: %v", method, c.column, c.condition, admitted, want, err)
+					t.Errorf("%s by %s (%s): admitted %t, want %t: %v",
+						method, c.column, c.condition, admitted, want, err)
 				}
 			}
 		}

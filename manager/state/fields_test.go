@@ -45,7 +45,8 @@ func TestRecordsOfLongExpiredCertificatesAreRemoved(t *testing.T) {
 	s, _, _ := Apply(New(), CreateCluster{cluster}, Meta{})
 	for i, want := range []int{1, 2, 2} {
 		at := epoch.Add(time.Duration(i) * expiredCertsKept)
-		s, _, _ = Apply(s, CreateAdminCert{swarmnet.AdminCert{ID: swarmnet.NewID(), Name: "a", Expires: at}}, Meta{At: at})
+		cert := swarmnet.AdminCert{ID: swarmnet.NewID(), Name: "a", Expires: at}
+		s, _, _ = Apply(s, CreateAdminCert{cert}, Meta{At: at})
 		if got := s.adminCerts.len(); got != want {
 			t.Errorf("step %d: %d records, want %d", i, got, want)
 		}
