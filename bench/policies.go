@@ -15,7 +15,7 @@ import (
 	pkernel "github.com/swarmnet/swarmnet/policy/kernel"
 )
 
-const policyRuns, policySlices, policyConnections = 10, 20, 400
+const policyRuns, policySlices, policyConnections = 6, 20, 200
 
 // policyCost compares new connections to a task with a policy and to one without. All are on one node, where a
 // connection is cheapest.

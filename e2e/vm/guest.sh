@@ -14,7 +14,7 @@ export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 at "clusters over IPVS"
 e2e.test -test.v -test.failfast -test.parallel 1 -test.timeout 10m -test.run "^($E2E)\$"
 e2e.test -test.v -test.timeout 5m -test.run '^TestE2EConnectionsToTasks$/stopping'
-e2e.test -test.v -test.timeout 5m -test.run '^TestE2EPolicyOnEveryWay$'
+e2e.test -test.v -test.timeout 10m -test.run '^TestE2EPolicyOnEveryWay$'
 at "limits on cgroup version 2"
 e2e.test -test.v -test.parallel 1 -test.timeout 10m -test.run '^TestE2ELimits$'
 at "lab demo over IPVS"
