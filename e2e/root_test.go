@@ -126,6 +126,7 @@ func TestE2EExternalRoot(t *testing.T) {
 	c.must("n3", as("mine", "node ls")...)
 	c.refused("n3", 1, []string{"root that was replaced", "admin-cert"}, as("other", "node ls")...)
 	sh("swarmnet cluster admin-cert ls --format {{.Status}} | sort", "old-root\nvalid")
+	sh("swarmnet events --since 1h --until 0s", "CA.Digest")
 	sh("openssl verify -CAfile mine/ca.pem mine/cert.pem\n" +
 		"openssl s_client -alpn h2 -verify_return_error -CAfile company -connect " + addr + " </dev/null")
 	c.refused("n3", 1, []string{"a rotation of the root replaces the tokens"}, oldJoin...)

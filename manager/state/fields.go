@@ -94,6 +94,10 @@ func (d *fieldDiff) cluster(a, b reflect.Value) {
 		case name == "Meta" || name == "SpecUpdated":
 		case name == "Spec":
 			d.compare("", x, y)
+		case name == "CA":
+			for _, public := range []string{"Digest", "Stage"} {
+				d.compare("CA."+public, x.FieldByName(public), y.FieldByName(public))
+			}
 		case x.CanUint() || x.Kind() == reflect.Bool:
 			d.compare(name, x, y)
 		case !reflect.DeepEqual(x.Interface(), y.Interface()):
