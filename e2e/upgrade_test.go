@@ -144,10 +144,9 @@ func TestE2EUpgrade(t *testing.T) {
 			return nil
 		})
 		r.must("n1", "network", "create", "-d", "overlay", "without-n3")
-		if nodes, err := r.Nodes(); err == nil && slices.ContainsFunc(nodes, func(n lab.NodeStatus) bool { return n.Name == "n3" && n.Daemon.PID != 0 }) {
-			if err := r.Stop("n3", false); err != nil {
-				t.Fatal(err)
-			}
+		// The daemon may end by itself at any moment.
+		if err := r.Stop("n3", false); err != nil && !strings.Contains(err.Error(), "does not run") {
+			t.Fatal(err)
 		}
 		if err := r.StartVersion(t.Context(), "n3", binary); err != nil {
 			t.Fatal(err)
