@@ -113,7 +113,8 @@ func (f *rootFlags) readForInit(cmd *cobra.Command, local pb.LocalClient) error 
 	}
 	info, err := local.Info(cmd.Context(), &pb.InfoRequest{})
 	if err == nil && info.GetHighestFeatureLevel() < swarmnet.RootRotationLevel {
-		return errors.New("the daemon is older than this command, and would ignore --ca-cert: restart it with this version")
+		return errors.New("the daemon is older than this command, and would ignore --ca-cert: " +
+			"restart it with this version")
 	}
 	return err
 }
