@@ -126,7 +126,8 @@ func (s networkSet) find(ref string) (network, error) {
 	}
 	if s.clusterErr != nil {
 		return network{}, wire.ErrorInfo{Reason: wire.ErrorInfoOf(s.clusterErr).Reason}.Status(status.Code(s.clusterErr),
-			fmt.Sprintf("this node has no network %q, and the cluster could not be asked: %s", ref, explain(s.clusterErr)))
+			fmt.Sprintf("this node has no network %q, and the cluster could not be asked: %s",
+				ref, explain(s.clusterErr)))
 	}
 	return network{}, status.Errorf(codes.NotFound, "no network %q: `swarmnet network ls` lists them", ref)
 }

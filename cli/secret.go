@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -46,7 +47,7 @@ func (a *app) secretFromStdin(ctx context.Context, prompt string) (string, error
 	}()
 	select {
 	case <-ctx.Done():
-		return "", ctx.Err()
+		return "", errors.New("interrupted")
 	case err := <-done:
 		if err != nil {
 			return "", err

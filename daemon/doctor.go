@@ -74,6 +74,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 			set = saved
 		}
 		addClusterData(&sight, set)
+		sight.Managers = running.withoutStopped(sight.Managers, rec.Addresses.Advertise)
 	}
 	sight.IPv6 = sight.IPv6 || running.IPv6
 	f := look.Observe(ctx, sight)
@@ -113,6 +114,20 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	f.Balancer, f.BalancerWhy = balancing(down == "", running.Balancer)
 	f.Skipped = append(f.Skipped, unseen...)
 	return doctor.Examine(f)
+}
+
+// withoutStopped leaves out the addresses of managers that are known to be locked or damaged. Other checks report them,
+// and a probe would blame a firewall for their closed port.
+func (r RunningFacts) withoutStopped(managers []string, self string) []string {
+	stopped := map[string]bool{self: r.ManagerErr != ""}
+	for _, n := range r.Nodes {
+		for _, f := range n.Failures {
+			if f.Part == swarmnet.PartManager && n.Status.State == swarmnet.NodeReady {
+				stopped[n.Description.APIAddr] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(managers), func(addr string) bool { return stopped[addr] })
 }
 
 // disks returns the file systems that the daemon writes to. The limit for the data directory allows for a manager's
@@ -158,7 +173,7 @@ func addHostFacts(f *doctor.Facts, cfg Config, rec record, sight look.Config) {
 		}
 	}
 	api := cmp.Or(rec.Addresses.Listen, cfg.ListenAddr)
-	if f.Member && sight.Self.Spec.Role != swarmnet.RoleManager {
+	if f.Member && sight.Self.Spec.Role != swarmnet.RoleManager || f.ManagerErr != "" {
 		api = ""
 	}
 	f.Ports = nodePorts(sight, at.Port(), api)

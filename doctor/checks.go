@@ -239,7 +239,8 @@ func certificate(f Facts) []Finding {
 }
 
 func managers(f Facts) []Finding {
-	return paths("manager", f.Managers, "see that the manager runs, and that no firewall between drops TCP to that port")
+	return paths("manager", f.Managers,
+		"see that the manager runs and is not locked, and that no firewall between drops TCP to that port")
 }
 
 // pathMTU reports paths on which large packets to another node are lost without an ICMP message. The other node reports

@@ -102,9 +102,13 @@ func TestE2EAutolock(t *testing.T) {
 		c.refused("n3", 1, []string{"is locked", "`swarmnet cluster unlock`"}, strings.Fields(command)...)
 	}
 	c.scriptSays("n3", "swarmnet cluster info", "swarmnet cluster unlock")
-	c.scriptSays("n3", "swarmnet doctor -q", "swarmnet cluster unlock")
 	c.scriptSays("n3", `exec 3<>/dev/tcp/127.0.0.1/9747; printf 'GET /readyz HTTP/1.0\n\n' >&3; cat <&3`, "is locked")
 	c.scriptSays("n1", "swarmnet node ls", `manager "n3" is locked`)
+	for node, want := range map[string]string{"n1": "is locked", "n3": "swarmnet cluster unlock"} {
+		if out := c.bash(node, "swarmnet doctor -q || true", want); strings.Contains(out, "4747") {
+			t.Errorf("doctor on %s blames the port of the locked manager:\n%s", node, out)
+		}
+	}
 	c.refused("n1", 1, []string{"no majority"}, "node", "demote", "n2")
 	c.bash("n1", "swarmnet service create --name new --constraint node.hostname==n3 -p 8081:80 -- swarmnet whoami")
 	c.answers(port("n3", 8081))
