@@ -18,6 +18,7 @@ func TestE2ELimitedJoinTokens(t *testing.T) {
 		token -q --expires 1h manager | sed 's/$/\r/' >manager
 		token --rotate manager`)
 	c.bash("n2", "swarmnet cluster join --token-file - 192.0.2.1 <"+dir+"/once", "as a worker")
+	c.bash("n1", "swarmnet events --since 1h --until 0s", "worker uses=0/1 -> worker uses=1/1")
 	if err := errors.Join(c.Stop("n1", true), c.Start(t.Context(), "n1")); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -91,7 +92,9 @@ func (d *fieldDiff) cluster(a, b reflect.Value) {
 	for i := range a.NumField() {
 		name, x, y := a.Type().Field(i).Name, a.Field(i), b.Field(i)
 		switch {
-		case name == "Meta" || name == "SpecUpdated":
+		case name == "Meta" || name == "SpecUpdated" || name == "GossipKeyCreated":
+		case name == "LimitedTokens":
+			d.keys(name, tokenTexts(x), tokenTexts(y), quoteEmpty)
 		case name == "Spec":
 			d.compare("", x, y)
 		case name == "CA":
@@ -159,6 +162,22 @@ func variables(env reflect.Value) map[string]string {
 	for i := range env.Len() {
 		name, value, _ := strings.Cut(env.Index(i).String(), "=")
 		out[name] = value
+	}
+	return out
+}
+
+// tokenTexts describes limited join tokens by their ids, without secrets.
+func tokenTexts(tokens reflect.Value) map[string]string {
+	out := map[string]string{}
+	for _, t := range tokens.Interface().([]swarmnet.LimitedToken) {
+		text := fmt.Sprintf("%s uses=%d", t.Role, t.Uses)
+		if t.MaxUses != 0 {
+			text += fmt.Sprint("/", t.MaxUses)
+		}
+		if !t.Expires.IsZero() {
+			text += " expires=" + t.Expires.UTC().Format(time.RFC3339)
+		}
+		out[swarmnet.ShortID(t.ID)] = text
 	}
 	return out
 }
