@@ -1,0 +1,102 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/kernelwatch"
+	"github.com/swarmnet/swarmnet/agent/reconcile"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/overlay"
+)
+
+func (a *Agent) applyFabric(ctx context.Context, d overlay.Desired) error {
+	began := time.Now()
+	remade, err := a.parts.fabric.Reconcile(ctx, d)
+	if plan.From(ctx).IsDry() {
+		return err
+	}
+	a.fabricRate.Worked(began)
+	if !a.parts.fabric.Looked().Before(began) {
+		a.fabricCost.Store(int64(time.Since(began)))
+	}
+	if remade {
+		a.runners.Refresh() // a bridge that was created again has lost its ports
+	}
+	if err != nil {
+		return err
+	}
+	a.fabricClean.Store(a.parts.fabric.Looked().UnixNano())
+	vnis := map[swarmnet.VNI]bool{}
+	for _, n := range d.Networks {
+		vnis[n.VNI] = true
+	}
+	a.vnis.Store(&vnis)
+	a.firewall.Set(struct{}{}) // swarmnet0 exists from here on
+	return nil
+}
+
+func (a *Agent) applyMesh(ctx context.Context, m ingress.Mesh) error {
+	if plan.From(ctx).IsDry() {
+		err := a.parts.balancer.Mesh(ctx, m)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // there is no fabric: the diff of the networks reports that
+		}
+		return err
+	}
+	defer a.reportDegraded()
+	return a.parts.balancer.Mesh(ctx, m)
+}
+
+// kernelChanged starts the loops that a change affects. Events of the fabric from before its last pass without an error
+// are ignored, because our own changes caused them.
+func (a *Agent) kernelChanged(c kernelwatch.Change) {
+	if c.Links || c.Lost {
+		a.lookAgain.Store(true)
+		a.wakePlan()
+	}
+	if c.Node || c.Lost {
+		if c.At.UnixNano() > a.fabricClean.Load() {
+			a.parts.dirty.fabric.Set()
+			a.fabric.Kick()
+		}
+		a.parts.dirty.mesh.Set()
+		a.mesh.Kick()
+		a.firewall.Kick()
+	}
+	a.runners.KernelChanged(c)
+}
+
+// keepVNIs removes the networks from a.vnis that are no longer desired. If such a network returns, it must be created
+// before anything uses it.
+func (a *Agent) keepVNIs(d overlay.Desired) {
+	have := a.vnis.Load()
+	if have == nil {
+		return
+	}
+	kept := map[swarmnet.VNI]bool{}
+	for _, n := range d.Networks {
+		if (*have)[n.VNI] {
+			kept[n.VNI] = true
+		}
+	}
+	if len(kept) < len(*have) {
+		a.vnis.CompareAndSwap(have, &kept)
+	}
+}
+
+// planAgain returns a callback that wakes plan if an attempt of a loop has applied a new state, has failed, or has
+// succeeded after failures.
+func (a *Agent) planAgain() func(reconcile.Status) {
+	var was reconcile.Status
+	return func(st reconcile.Status) {
+		if st.Applied != was.Applied || st.Failures != was.Failures {
+			a.wakePlan()
+		}
+		was = st
+	}
+}

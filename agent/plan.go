@@ -1,0 +1,164 @@
+package agent
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/agent/reconcile"
+	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/gossip/member"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/pulse"
+	"github.com/swarmnet/swarmnet/overlay"
+)
+
+// plan computes the desired state whenever one of its inputs has changed, and passes it to the loops that apply it. It
+// returns after the last task's goroutine. A panic does not wait for them: it must end the daemon.
+func (a *Agent) plan(ctx context.Context) error {
+	var tasks sync.WaitGroup
+	a.planUntil(ctx, &tasks)
+	tasks.Wait()
+	return nil
+}
+
+func (a *Agent) planUntil(ctx context.Context, tasks *sync.WaitGroup) {
+	resync := time.NewTimer(pulse.In(a.cfg.resync))
+	defer resync.Stop()
+	defer a.watchOwn()()
+	look := true
+	var limit reconcile.Throttle
+	for {
+		began := time.Now()
+		due := a.planOnce(ctx, tasks, look)
+		a.reportFailures()
+		look = false
+		limit.Worked(began)
+		if _, err := limit.Slot(ctx); err != nil {
+			return
+		}
+		timer := time.NewTimer(time.Until(due))
+		if due.IsZero() {
+			timer.Stop()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-a.session.Changed():
+		case <-a.parts.gossip.Changed():
+		case <-a.wake:
+			look = a.lookAgain.Swap(false)
+		case <-timer.C:
+		case <-resync.C:
+			resync.Reset(pulse.In(a.cfg.resync))
+			look = true
+		}
+		timer.Stop()
+	}
+}
+
+// planOnce computes the desired state from the current inputs. If look is set, it also reads the underlay's MTU and the
+// host's routes, and removes objects of ours that are not assigned. It returns the time when the node's own sandboxes
+// next change by themselves, or zero.
+func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) (due time.Time) {
+	r, ok := a.assigned()
+	if !ok {
+		return due
+	}
+	look = a.take(r) || look
+	if look {
+		a.followContainerd(ctx, tasks)
+	}
+	if look && a.inCluster() {
+		a.followRoutes()
+		a.rotateKey(r)
+	}
+	a.bridgeTasks(r)
+	own, due := a.own()
+	if a.idle(own) {
+		a.swept.Do(func() {
+			if err := a.parts.sweep(); err != nil {
+				a.cfg.Logger.Debug("cannot remove our rules that a saved firewall has restored", "err", err)
+			}
+		})
+		return due
+	}
+	mtu := a.underlayMTU(look)
+	if mtu == 0 {
+		return due // the next resync tries again
+	}
+	set, view := local.Merge(a.withGivenUp(r.Set), own), a.gossipView(r.Set)
+	reading := a.readings.Next(set, view)
+	want := a.planner.Compute(reading, desired.Local{UnderlayMTU: mtu, PathMTU: int(a.pathMTU.Load()), Stacks: own.Stacks})
+	fabric := a.fabric.Set(want.Overlay)
+	a.keepVNIs(want.Overlay)
+	a.parts.resolver.Update(reading)
+	a.departures.Step(reading, time.Now())
+	a.assign(ctx, tasks, set, want, look)
+	if look && r.Live {
+		a.prune(ctx, tasks, want)
+		a.PruneParents(ctx)
+		a.pruneAttachments(ctx, tasks)
+		a.releaseOrphans(ctx, tasks, r.Set)
+	}
+	vnis := a.vnis.Load()
+	if vnis == nil || want.Mesh.VNI != 0 && !(*vnis)[want.Mesh.VNI] || want.Mesh.Twin && !(*vnis)[overlay.TwinVNI] {
+		return due // the mesh needs the ingress network in the fabric
+	}
+	a.setShadowed(ingress.Shadowed(set, want.Mesh))
+	mesh := a.mesh.Set(withEnginePorts(want.Mesh, own.Stacks))
+	if a.inCluster() {
+		a.ackLater(pendingAck{r.Set.Revision, fabric, mesh})
+	}
+	return due
+}
+
+// underlayMTU returns the underlay's MTU, and reads it if necessary. If that fails, it returns the last value, or 0.
+func (a *Agent) underlayMTU(look bool) int {
+	if look || a.mtu == 0 {
+		mtu, err := a.parts.fabric.UnderlayMTU()
+		if err != nil {
+			a.cfg.Logger.Warn("the underlay's MTU cannot be read, going on with the last one", "last", a.mtu, "err", err)
+			return a.mtu
+		}
+		if mtu != a.mtu {
+			a.tellMTU(mtu)
+		}
+		a.mtu = mtu
+	}
+	return a.mtu
+}
+
+// take stores a new assignment set and configures the gossip with it. It reports whether anything has changed.
+func (a *Agent) take(r session.Reading) bool {
+	epoch := r.Epoch
+	if epoch == 0 { // no manager yet: use the epoch of the last start, whose gossip rows are better than none
+		epoch = r.Set.Nodes[r.Set.Self].Epoch
+	}
+	a.mu.Lock()
+	changed := a.live != r.Live || a.epoch != epoch || a.set.Revision != r.Set.Revision || a.set.Cluster.ID != r.Set.Cluster.ID || a.set.Cluster.Epoch != r.Set.Cluster.Epoch
+	a.dropAcks(r)
+	a.set, a.epoch, a.live = r.Set, epoch, r.Live
+	a.mu.Unlock()
+	if !changed || !a.inCluster() {
+		return changed
+	}
+	settings := member.Settings{
+		ClusterID: r.Set.Cluster.ID, ClusterEpoch: r.Set.Cluster.Epoch, Epoch: epoch, Keys: r.Set.Cluster.GossipKeys,
+	}
+	for _, n := range r.Set.Nodes {
+		if n.Description.GossipAddr.IsValid() {
+			settings.Peers = append(settings.Peers, member.PeerInfo{
+				NodeID: n.ID, GossipAddr: n.Description.GossipAddr, PubKey: n.Description.GossipPubKey,
+			})
+		}
+	}
+	if err := a.parts.gossip.Configure(settings); err != nil {
+		a.cfg.Logger.Error("gossip refuses its settings", "err", err)
+	}
+	a.describeAtLevel(r.Set)
+	a.cfg.OnSet(r.Set)
+	return true
+}
