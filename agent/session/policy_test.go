@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/sealed"
 )
 
 // A killed daemon must not start from a set without the policy that it has applied.
@@ -17,7 +18,7 @@ func TestAPolicyIsSavedBeforeItIsApplied(t *testing.T) {
 		next.Services["db"] = swarmnet.Service{ID: "db", Spec: swarmnet.ServiceSpec{AllowFrom: allowed}}
 		s.accept(next)
 	}
-	if got, err := Load(path); err != nil || !got.Services["db"].Spec.HasPolicy() {
+	if got, err := Load(path, sealed.Key{}); err != nil || !got.Services["db"].Spec.HasPolicy() {
 		t.Errorf("stored: %v, %v", got.Services, err)
 	}
 }
