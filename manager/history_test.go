@@ -363,6 +363,7 @@ func (h *history) quiet() {
 			h.boot(one, nil)
 		}
 	}
+	h.nameOneManager()
 	h.settle(func() bool { return !h.demoteLost() && len(h.calls) == 0 && h.formed() })
 }
 

@@ -447,3 +447,21 @@ func (h *history) managers() (out []*host) {
 	}
 	return out
 }
+
+// nameOneManager does what the manual advises if no manager is where the others expect it: it sets --manager-addr.
+func (h *history) nameOneManager() {
+	managers := slices.DeleteFunc(slices.Clone(h.list), func(one *host) bool {
+		return one.manager == nil || one.manager.epoch() != h.epoch
+	})
+	for _, one := range managers {
+		outdated := func(m raftnode.Member) bool { return m.NodeID == string(one.identity.NodeID()) && m.Addr != one.addr }
+		misses := func(other *host) bool { return slices.ContainsFunc(other.manager.Raft().Members, outdated) }
+		if !slices.ContainsFunc(managers, misses) {
+			return
+		}
+	}
+	for _, one := range managers {
+		h.note("%s is told the address of %s", one, managers[0])
+		one.manager.node.Load().Found(string(managers[0].identity.NodeID()), managers[0].addr)
+	}
+}
