@@ -54,13 +54,15 @@ e2e: build $(CNI)/stamp
 # The long tests: everything with the race detector, all seeds, and the tests that -short leaves out or cuts.
 test-long: test-race e2e-long e2e-containers planted e2e-vm
 
-# The simulations, the managers' histories and the node's own state are one goroutine: all their seeds run without the race detector, a few with it.
-SEEDED := ./gossip ./internal/simulation ./agent/local/...
+# Simulations and random sequences run all their seeds without the race detector, and a few with it.
+SEEDED := ./gossip ./internal/simulation ./agent ./agent/local ./agent/local/store
+# The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
+BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./manager/dispatcher
 test-race: $(BIN)/nsexec
-	$(TEST) $(SEEDED)
+	$(TEST) -skip '^TestKernel' $(SEEDED) ./internal/planted
 	$(TEST) ./manager -run '^TestHistories$$' -seeds 500
-	$(RACETEST) -short $(SEEDED)
-	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(filter-out %/gossip %/internal/simulation %/agent/local %/agent/local/store,$(UNIT))
+	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES)
+	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/planted),$(UNIT))
 	SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
 
 # The tests of whole clusters that ask for -short: testing.Short() and sequences.Count stand in the test itself.
