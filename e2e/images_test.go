@@ -83,6 +83,7 @@ func (c cluster) awaitContainers(node string, n int) {
 	c.t.Helper()
 	labtest.Eventually(c.t, fmt.Sprint(n, " containers on ", node), func() error {
 		out := c.administer(node, `export CONTAINERD_NAMESPACE=swarmnet; ctr c ls -q | wc -l; ctr t ls -q | wc -l
+			ctr leases rm --sync $(ctr leases create) >/dev/null # collects garbage, which a busy containerd puts off
 			(ctr snapshots ls || ctr snapshots --snapshotter native ls) 2>/dev/null | grep Active | wc -l`)
 		if got := strings.Join(strings.Fields(out), " "); got != fmt.Sprint(n, n, n) {
 			return fmt.Errorf("containers, processes, snapshots: %s", got)
