@@ -136,6 +136,8 @@ func awaited(method string, req any) string {
 	switch {
 	case method == pb.Local_CreateSandbox_FullMethodName, method == pb.Local_StartSandbox_FullMethodName:
 		return "the sandbox to get its addresses and to start"
+	case method == pb.Local_Doctor_FullMethodName:
+		return "the daemon to finish its checks and probes"
 	case method == pb.Control_RemoveNetwork_FullMethodName:
 		return "the last tasks on the network to stop"
 	case method == pb.Control_DiffNode_FullMethodName:
