@@ -54,7 +54,8 @@ func operations(t *testing.T) []manual.Block {
 func (s site) fourCommands() {
 	began, token := time.Now(), ""
 	for _, b := range operations(s.t)[1:5] {
-		if len(b.Nodes()) != 1 || len(manual.Commands(b.Text)) != 1 {
+		command := strings.TrimPrefix(b.Text, "echo WORKER-TOKEN | ")
+		if len(b.Nodes()) != 1 || len(manual.Commands(command)) != 1 {
 			s.t.Fatalf("line %d of the manual is not one command on one node", b.Line)
 		}
 		words := []string{"WORKER-TOKEN", token}
