@@ -39,7 +39,6 @@ func somePorts() (ports []ingress.Port) {
 // TestKernelSavedTablesLoad saves each of our tables with nft(8) and loads it again. nft rejects a file with any
 // invalid rule. So a rule of ours that it cannot parse would also keep the host's own rules from loading.
 func TestKernelSavedTablesLoad(t *testing.T) {
-	t.Parallel()
 	kerneltest.Require(t, kerneltest.NFTables)
 	cfg := Config{}.withDefaults()
 	addr := netip.MustParseAddr
@@ -103,7 +102,6 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 // TestKernelSavedPortsAreFree boots a host with a saved copy of our table, without a daemon. A program can then use a
 // port that was published before, until the daemon takes over the table.
 func TestKernelSavedPortsAreFree(t *testing.T) {
-	t.Parallel()
 	kerneltest.Require(t, kerneltest.NFTables)
 	ns := kerneltest.NewNamespace(t)
 	loopback := netip.MustParseAddr("127.0.0.1")

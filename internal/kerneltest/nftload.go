@@ -13,8 +13,12 @@ import (
 
 // Saved loads the output of `nft list ruleset` back into a namespace, like a host that has saved its firewall. The
 // test fails if nft(8) refuses a line or if the loaded rules are different. Without nft(8) it is skipped.
+//
+// The test must not be parallel. A child process has a copy of every socket until it executes its program, so the
+// ports that other tests close would stay bound.
 func (n *NS) Saved(t testing.TB) {
 	t.Helper()
+	t.Setenv("LC_ALL", "C") // also panics in a parallel test
 	if _, err := exec.LookPath("nft"); err != nil {
 		t.Skip("needs nft(8), of Debian's package nftables")
 	}

@@ -15,7 +15,6 @@ import (
 // TestKernelSavedTablesLoad saves our tables with nft(8) and loads them again. See the test of the same name in
 // ingress/kernel.
 func TestKernelSavedTablesLoad(t *testing.T) {
-	t.Parallel()
 	kerneltest.Require(t, kerneltest.NFTables)
 	prefix := netip.MustParsePrefix
 	up, local := DefaultUplink(), swarmnet.VNI(swarmnet.MaxVNI+1)
