@@ -147,6 +147,8 @@ func (a *Agent) WaitPortsFree(ctx context.Context, ports []swarmnet.PortSpec) {
 
 // inUse tests whether a port of the host is in use, by binding it for a moment.
 func inUse(p swarmnet.PortSpec) bool {
+	syscall.ForkLock.RLock() // a task that starts now would keep a copy of the socket: see hostport.FreedWithin
+	defer syscall.ForkLock.RUnlock()
 	addrs := []netip.Addr{p.HostIP}
 	if !p.HostIP.IsValid() || p.HostIP.IsUnspecified() {
 		addrs = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}

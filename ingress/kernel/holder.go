@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -30,11 +31,17 @@ type Holder struct {
 	mu       sync.Mutex
 	held     map[ingress.PortKey]io.Closer
 	degraded map[ingress.PortKey]error
+	released map[uint16]time.Time // when a socket with this port was closed
 }
 
 // NewHolder returns a holder for the namespace at a path. An empty path means the caller's namespace.
 func NewHolder(ns string) *Holder {
-	return &Holder{ns: ns, held: map[ingress.PortKey]io.Closer{}, degraded: map[ingress.PortKey]error{}}
+	return &Holder{
+		ns:       ns,
+		held:     map[ingress.PortKey]io.Closer{},
+		degraded: map[ingress.PortKey]error{},
+		released: map[uint16]time.Time{},
+	}
 }
 
 // Hold binds the ports that are not bound yet, and returns all ports that are bound now. Degraded has the reasons for
@@ -55,6 +62,10 @@ func (h *Holder) Hold(ports []ingress.Port) ([]ingress.Port, error) {
 			}
 			if h.held[k] == nil {
 				sock, err := bind(k)
+				for errors.Is(err, syscall.EADDRINUSE) && time.Since(h.released[k.Published]) < hostport.FreedWithin {
+					time.Sleep(time.Millisecond)
+					sock, err = bind(k)
+				}
 				if errors.Is(err, syscall.EADDRINUSE) {
 					if sock = h.bindPartial(k); sock != nil {
 						err = nil
@@ -109,9 +120,11 @@ func (h *Holder) Release(but []ingress.Port) {
 	for _, p := range but {
 		keep[p.Key()] = true
 	}
+	maps.DeleteFunc(h.released, func(_ uint16, at time.Time) bool { return time.Since(at) >= hostport.FreedWithin })
 	for k, sock := range h.held {
 		if !keep[k] {
 			sock.Close()
+			h.released[k.Published] = time.Now()
 			delete(h.held, k)
 		}
 	}

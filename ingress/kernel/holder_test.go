@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os/exec"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -52,4 +54,29 @@ func TestKernelHeldPortRefuses(t *testing.T) {
 		}
 		return l.Close()
 	})
+}
+
+// TestKernelPortIsHeldAgainWhileProgramsStart is not parallel, because its child processes copy all sockets.
+func TestKernelPortIsHeldAgainWhileProgramsStart(t *testing.T) {
+	h := NewHolder(kerneltest.NewNamespace(t).Path)
+	ctx, stop := context.WithCancel(t.Context())
+	var starter sync.WaitGroup
+	defer starter.Wait()
+	defer stop()
+	starter.Go(func() {
+		defer stop()
+		for range 100 {
+			if err := exec.Command("true").Run(); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	ports := []ingress.Port{{Protocol: swarmnet.TCP, Published: 8080}, {Protocol: swarmnet.UDP, Published: 8080}}
+	for ctx.Err() == nil {
+		if held, err := h.Hold(ports); err != nil || len(held) != len(ports) {
+			t.Fatalf("held %v: %v %v", held, err, h.Degraded())
+		}
+		h.Release(nil)
+	}
 }

@@ -12,9 +12,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 )
+
+// FreedWithin bounds the time for which a new process of the daemon may still block an address. Until it executes its
+// program, it has copies of the daemon's sockets, including closed ones.
+const FreedWithin = 2 * time.Second
 
 // Program is a program that uses a port.
 type Program struct {

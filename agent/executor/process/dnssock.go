@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/internal/hostport"
 	"github.com/swarmnet/swarmnet/internal/redirect"
 )
 
@@ -88,14 +89,10 @@ func bound(at netip.AddrPort, kind int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "dns"), nil
 }
 
-// freedWithin bounds the time for which a new process of the daemon may still block an address. Until it executes its
-// program, it has copies of the daemon's sockets, including closed ones.
-const freedWithin = 2 * time.Second
-
 // bindFreed binds an address that was just released.
 func bindFreed(fd int, addr unix.Sockaddr) error {
 	for began := time.Now(); ; time.Sleep(time.Millisecond) {
-		if err := unix.Bind(fd, addr); err != unix.EADDRINUSE || time.Since(began) > freedWithin {
+		if err := unix.Bind(fd, addr); err != unix.EADDRINUSE || time.Since(began) > hostport.FreedWithin {
 			return err
 		}
 	}
