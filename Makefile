@@ -24,7 +24,7 @@ HISTORY   := $(shell git cat-file -e '$(FIRST)^{commit}' 2>/dev/null && echo yes
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
-.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-nerdctl e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules captures bench verify proto fmt clean
+.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-nerdctl e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules captures fuzz bench verify proto fmt clean
 all: build
 
 build:
@@ -128,6 +128,13 @@ schedules: build
 # Encrypted networks fail closed, in full: a capture on the lab's switch during 200 random schedules. SEED=n gives others.
 captures: build $(if $(HISTORY),$(OLD))
 	SWARMNET_SCHEDULES=200 SWARMNET_SEED=$(SEED) $(E2E) -timeout 3h -v -run EncryptionFailsClosed ./e2e
+
+# Each fuzz target for FUZZTIME; other targets run only their seeds. NAME=Parse takes those that begin with FuzzParse.
+FUZZTIME ?= 20s
+fuzz:
+	git grep -oE '^func Fuzz$(NAME)\w*' -- '*_test.go' | { status=0; while IFS=': ' read -r file _ name; do \
+	  (cd $$(dirname $$file) && $(TEST) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s) || status=1; \
+	done; exit $$status; }
 
 bench: build $(BIN)/nsexec $(ETCD) $(if $(HISTORY),$(OLD))
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(if $(HISTORY),$(OLD)) $(GO) run ./bench
