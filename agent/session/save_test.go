@@ -2,12 +2,13 @@ package session
 
 import (
 	"context"
-	"github.com/swarmnet/swarmnet/internal/sealed"
 	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/swarmnet/swarmnet/internal/sealed"
 )
 
 // TestASlowDiskPutsOffNoSaving shows that a slow sync does not delay the saving of the next set, from which a killed
@@ -20,9 +21,8 @@ func TestASlowDiskPutsOffNoSaving(t *testing.T) {
 		due := make(chan struct{}, 1)
 		var saving sync.WaitGroup
 		defer saving.Wait()
-		ctx, end := context.WithCancel(t.Context())
-		defer end()
-		saving.Go(func() { s.saveSets(ctx, due) })
+		defer close(due)
+		saving.Go(func() { s.saveSets(t.Context(), due) })
 		stored := func() uint64 {
 			synctest.Wait()
 			got, err := Load(path, sealed.Key{})
@@ -45,6 +45,26 @@ func TestASlowDiskPutsOffNoSaving(t *testing.T) {
 			if r := stored(); r != revision {
 				t.Errorf("%d is stored, not %d", r, revision)
 			}
+		}
+	})
+}
+
+func TestSetThatArrivesAtTheStopIsSaved(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "assignments")
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Path: path})
+		due := make(chan struct{}, 1)
+		ctx, stop := context.WithCancel(t.Context())
+		var saving sync.WaitGroup
+		saving.Go(func() { s.saveSets(ctx, due) })
+		stop()
+		synctest.Wait()
+		s.accept(set(7, "a"))
+		poke(due)
+		close(due)
+		saving.Wait()
+		if got, err := Load(path, sealed.Key{}); err != nil || got.Revision != 7 {
+			t.Errorf("revision %d is stored, want 7: %v", got.Revision, err)
 		}
 	})
 }

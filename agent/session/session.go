@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet"
@@ -171,17 +170,18 @@ func (s *Session) Failing(list []swarmnet.PartFailure) {
 
 // Run keeps a stream to a manager open until ctx ends.
 func (s *Session) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
 	save := make(chan struct{}, 1)
-	g.Go(func() error { s.saveSets(ctx, save); return nil })
-	g.Go(func() error { s.connect(ctx, save); return nil })
-	return g.Wait()
+	go func() {
+		defer close(save)
+		s.connect(ctx, save)
+	}()
+	s.saveSets(ctx, save)
+	return nil
 }
 
+// saveSets saves the set each time that it is due, until due is closed. The end of ctx only ends the pauses, so that a
+// daemon that stops has saved its last set.
 func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
-	if s.cfg.Path == "" {
-		return
-	}
 	// keep saves the set. It returns the duration without the fsync.
 	keep := func() time.Duration {
 		s.saving.Lock()
@@ -197,24 +197,15 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 		}
 		return took
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-due:
+	for range due {
+		if s.cfg.Path == "" {
+			continue
 		}
 		took := keep()
 		select {
 		case <-time.After(min(saveShare*took, mostUnsaved)):
-			continue
 		case <-ctx.Done():
 		}
-		select {
-		case <-due: // save changes that arrived during the pause
-			keep()
-		default:
-		}
-		return
 	}
 }
 

@@ -155,6 +155,12 @@ func agentBugs() []Bug {
 		Test: Test{"manager", "TestCloneIsTold"},
 		Why:  "A clone of a machine takes over its identity, and the machine itself carries on unseen.",
 	}, {
+		Name: "session-stops-unsaved", File: "agent/session/session.go",
+		Old:  "	for range due {\n",
+		New:  "	for range due {\n		if ctx.Err() != nil {\n			continue\n		}\n",
+		Test: Test{"agent/session", "TestSetThatArrivesAtTheStopIsSaved"},
+		Why:  "A daemon that is restarted just after a change begins with the set before it.",
+	}, {
 		Name: "session-saves-by-the-disk", File: "agent/session/session.go",
 		Old:  "		return took\n",
 		New:  "		return took - took + time.Since(began)\n",
