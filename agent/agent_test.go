@@ -94,7 +94,8 @@ func TestRestartedAgentTouchesNothing(t *testing.T) {
 		t.Errorf("workloads %+v", h.workloads)
 	}
 
-	// Now a manager answers.
+	// Now a manager answers. It is a new one, because the stream of the first agent could still take the set.
+	b = newBoss(t)
 	startAgent(t, h, dir, b.addr)
 	b.sets <- assignments(2, want("t1", swarmnet.DesireRunning, swarmnet.TaskRunning))
 	testwait.Until(t, "the unknown task is gone", func() bool { return strings.Contains(h.did(), "forget t2") })

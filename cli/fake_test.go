@@ -113,7 +113,7 @@ func newSession(t *testing.T, f *fake) session {
 	go func() { done <- s.Serve(l) }()
 	t.Cleanup(func() {
 		s.Stop()
-		if err := <-done; err != nil {
+		if err := <-done; err != nil && err != grpc.ErrServerStopped { // a quick test ends before Serve begins
 			t.Error(err)
 		}
 	})

@@ -212,3 +212,12 @@ func (c cluster) runningTasks(node, service string) []taskRow {
 	}
 	return running
 }
+
+// mustSoon repeats a command until it succeeds.
+func (c cluster) mustSoon(node string, args ...string) {
+	c.t.Helper()
+	labtest.Eventually(c.t, strings.Join(args, " "), func() error {
+		_, err := c.Swarmnet(c.t.Context(), node, args...)
+		return err
+	})
+}

@@ -27,15 +27,9 @@ func TestE2ERemovedWhileCutOff(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	try := func(args ...string) {
-		labtest.Eventually(t, strings.Join(args, " "), func() error {
-			_, err := c.Swarmnet(t.Context(), "n1", args...)
-			return err
-		})
-	}
-	try("node", "demote", "n3")
-	try("node", "rm", "n3")
-	try("node", "rm", worker)
+	c.mustSoon("n1", "node", "demote", "n3")
+	c.mustSoon("n1", "node", "rm", "n3")
+	c.mustSoon("n1", "node", "rm", worker)
 	for _, n := range removed {
 		if len(strings.Fields(c.must(n, "ps", "-q"))) != 1 {
 			t.Errorf("%s is only cut off, and has ended its task", n)

@@ -86,7 +86,8 @@ func TestE2EResetProtectsTheQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.answers(web("n3"))
-	c.must("n1", "node", "demote", "n2", "n3")
+	c.mustSoon("n1", "node", "demote", "n2") // refused until n3 counts as a manager again
+	c.mustSoon("n1", "node", "demote", "n3")
 	labtest.Eventually(t, "n1 to be the only manager", func() error {
 		r, err := c.Run(t.Context(), "n1", "swarmnet", "daemon", "reset", "--check", "--keep-data")
 		if r.Code != 1 || !strings.Contains(r.Stderr, "only manager") {
