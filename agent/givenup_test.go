@@ -38,6 +38,7 @@ func TestTaskGivenUpKeepsItsNetwork(t *testing.T) {
 		testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == swarmnet.TaskRunning })
 		testwait.Until(t, "the set is acknowledged", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return b.applied == 1 })
 		stop()
+		synctest.Wait() // its stream has ended, and cannot take the next set
 
 		lb := stuckMesh{fakeBalancer{h}, make(chan struct{})}
 		startAgentWith(t, h, lb, dir, b.addr)

@@ -17,7 +17,8 @@ import (
 )
 
 func TestResolve(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // find a free port
+	// Find a free port. On 127.0.0.1, a client could get the same one and receive its own query.
+	l, err := net.Listen("tcp", "127.0.53.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,7 @@ func TestResolve(t *testing.T) {
 		{"many.example", "A", true, 0, "192.0.2.9] [] false"},
 	} {
 		var r Resolved
-		for deadline := testwait.Deadline(); ; { // until the server listens
+		for deadline := testwait.Deadline(); ; time.Sleep(time.Millisecond) { // until the server listens
 			if r, err = Resolve(t.Context(), addr, c.name, c.qtype, c.tcp, c.edns); err != nil {
 				t.Fatal(err)
 			}
