@@ -29,6 +29,7 @@ func (c cluster) stopForReset(node string) string {
 }
 
 func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
+	needPrograms(t, "ip", "nft")
 	t.Parallel()
 	c := hosts(t, 1)
 	const state = `ip -o link; ip rule; nft list ruleset; grep -c nsfs /proc/mounts || :; grep -lx sleep /proc/*/comm || :
