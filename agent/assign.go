@@ -24,14 +24,14 @@ func (a *Agent) assign(ctx context.Context, wg *sync.WaitGroup, set swarmnet.Ass
 	}
 }
 
-// prune removes everything that is not assigned. It must not be called with an old set of assignments from disk, in
-// which a task may be missing.
-func (a *Agent) prune(ctx context.Context, wg *sync.WaitGroup, want desired.NodeState) {
+// prune removes the present tasks that are not assigned. It must not be called with an old set of assignments from
+// disk, in which a task may be missing.
+func (a *Agent) prune(ctx context.Context, wg *sync.WaitGroup, present []swarmnet.TaskID, want desired.NodeState) {
 	assigned := map[swarmnet.TaskID]bool{}
 	for _, t := range want.Tasks {
 		assigned[t.ID] = true
 	}
-	for _, id := range a.present() {
+	for _, id := range present {
 		if !assigned[id] {
 			a.runners.Remove(ctx, wg, id)
 		}

@@ -5,10 +5,13 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/local/store"
@@ -190,4 +193,36 @@ func TestIdleNodeIsLeftAlone(t *testing.T) {
 	if st := w.a.fabric.Status(); st.Wanted != 0 {
 		t.Error("a fabric is made for nobody")
 	}
+}
+
+// interruptedFabric calls a function in the middle of a pass, after the agent has read the desired state.
+type interruptedFabric struct {
+	fakeFabric
+	meanwhile func()
+}
+
+func (f interruptedFabric) UnderlayMTU() (int, error) {
+	f.meanwhile()
+	return f.fakeFabric.UnderlayMTU()
+}
+
+func TestNamespaceAdoptedDuringAPassStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startAlone(t)
+		w.stop()
+		w.run("web", restarting(swarmnet.RestartNone))
+		w.h.sandboxes["stray"] = desired.Sandbox{}
+		p := w.a.parts
+		p.fabric = interruptedFabric{fakeFabric{w.h}, func() {
+			w.run("adopted", restarting(swarmnet.RestartNone))
+			w.h.sandboxes["adopted"] = desired.Sandbox{}
+		}}
+		var tasks sync.WaitGroup
+		t.Cleanup(tasks.Wait)
+		newAgent(w.a.cfg, p, nil).planOnce(t.Context(), &tasks, true)
+		synctest.Wait()
+		if did := w.h.did(); strings.Contains(did, "delete adopted") || !strings.Contains(did, "delete stray") {
+			t.Errorf("only the stray namespace must go, but the agent did:\n%s", did)
+		}
+	})
 }

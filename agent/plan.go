@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/reconcile"
@@ -76,6 +77,11 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		a.rotateKey(r)
 	}
 	a.bridgeTasks(r)
+	// List first, then read: the daemon stores an adopted sandbox and mounts its namespace at any time.
+	var present []swarmnet.TaskID
+	if look && r.Live {
+		present = a.present()
+	}
 	own, due := a.own()
 	if a.idle(own) {
 		a.swept.Do(func() {
@@ -98,7 +104,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	a.departures.Step(reading, time.Now())
 	a.assign(ctx, tasks, set, want, look)
 	if look && r.Live {
-		a.prune(ctx, tasks, want)
+		a.prune(ctx, tasks, present, want)
 		a.PruneParents(ctx)
 		a.pruneAttachments(ctx, tasks)
 		a.releaseOrphans(ctx, tasks, r.Set)

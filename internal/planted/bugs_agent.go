@@ -155,6 +155,12 @@ func agentBugs() []Bug {
 		Test: Test{"manager", "TestCloneIsTold"},
 		Why:  "A clone of a machine takes over its identity, and the machine itself carries on unseen.",
 	}, {
+		Name: "agent-prunes-a-new-namespace", File: "agent/plan.go",
+		Old:  "a.prune(ctx, tasks, present, want)",
+		New:  "a.prune(ctx, tasks, append(present, a.present()...), want)",
+		Test: Test{"agent", "TestNamespaceAdoptedDuringAPassStays"},
+		Why:  "A container of another engine loses its namespace while it joins a network.",
+	}, {
 		Name: "session-stops-unsaved", File: "agent/session/session.go",
 		Old:  "	for range due {\n",
 		New:  "	for range due {\n		if ctx.Err() != nil {\n			continue\n		}\n",
