@@ -49,6 +49,8 @@ test-kernel: $(BIN)/nsexec
 
 E2E := SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(if $(HISTORY),$(OLD)) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 40m -p 1
 e2e: build $(CNI)/stamp
+	.ci/install iproute2 procps
+	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
 	$(E2E) $(SHORT) ./lab/... ./e2e/...
 
 # The long tests: everything with the race detector, all seeds, and the tests that -short leaves out or cuts.
