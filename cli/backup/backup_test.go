@@ -52,8 +52,9 @@ func TestBackup(t *testing.T) {
 		if err != nil || !bytes.Equal(got, image) || h.Cluster != header.Cluster || h.Revision != 7 || !h.Created.Equal(header.Created) {
 			t.Fatalf("passphrase %q: got %+v, %d octets, %v", passphrase, h, len(got), err)
 		}
-		if bytes.Contains(b, []byte("c1")) {
-			t.Errorf("passphrase %q: the header can be read in the file", passphrase)
+		// The header of gzip is long enough not to occur in random data by chance.
+		if open := bytes.Contains(b, write(t, "", image)[:10]); open != (passphrase == "") {
+			t.Errorf("passphrase %q: the file has readable gzip data: %v", passphrase, open)
 		}
 		for n := range b {
 			if _, _, err := read(b[:n], passphrase); err == nil || n > 200 && !errors.Is(err, errCut) {
