@@ -11,7 +11,7 @@ import (
 
 func init() { workFactor = 10 }
 
-var header = Header{Cluster: "c1", Created: time.Unix(1, 0).UTC(), Version: "v1", Revision: 7, Managers: []string{"192.0.2.1:4747"}}
+var header = Header{Cluster: "0wi59jkrcq09", Created: time.Unix(1, 0).UTC(), Version: "v1", Revision: 7, Managers: []string{"192.0.2.1:4747"}}
 
 func write(t *testing.T, passphrase string, image []byte) []byte {
 	t.Helper()
@@ -51,6 +51,9 @@ func TestBackup(t *testing.T) {
 		h, got, err := read(b, passphrase)
 		if err != nil || !bytes.Equal(got, image) || h.Cluster != header.Cluster || h.Revision != 7 || !h.Created.Equal(header.Created) {
 			t.Fatalf("passphrase %q: got %+v, %d octets, %v", passphrase, h, len(got), err)
+		}
+		if bytes.Contains(b, []byte(header.Cluster)) {
+			t.Errorf("passphrase %q: the header can be read in the file", passphrase)
 		}
 		// The header of gzip is long enough not to occur in random data by chance.
 		if open := bytes.Contains(b, write(t, "", image)[:10]); open != (passphrase == "") {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -50,14 +49,12 @@ func TestResolve(t *testing.T) {
 		{"many.example", "A", true, 0, "192.0.2.9] [] false"},
 	} {
 		var r Resolved
-		for deadline := testwait.Deadline(); ; time.Sleep(time.Millisecond) { // until the server listens
+		testwait.Until(t, "the server answers", func() bool {
 			if r, err = Resolve(t.Context(), addr, c.name, c.qtype, c.tcp, c.edns); err != nil {
 				t.Fatal(err)
 			}
-			if r.Err == "" || time.Now().After(deadline) {
-				break
-			}
-		}
+			return r.Err == ""
+		})
 		if got := fmt.Sprint(r.Rcode, " ", r.Answers, " ", r.Authority, " ", r.Truncated); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}
