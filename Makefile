@@ -57,14 +57,14 @@ e2e: build $(CNI)/stamp
 test-long: test-race e2e-long e2e-containers planted e2e-vm
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
-SEEDED := ./gossip ./internal/simulation ./agent ./agent/local ./agent/local/store
+SEEDED := ./gossip ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./manager/dispatcher
 test-race: $(BIN)/nsexec
-	$(TEST) -skip '^TestKernel' $(SEEDED) ./internal/planted
+	$(TEST) -skip '^TestKernel' $(SEEDED) ./internal/testing/planted
 	$(TEST) ./manager -run '^TestHistories$$' -seeds 500
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES)
-	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/planted),$(UNIT))
+	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/testing/planted),$(UNIT))
 	SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
 
 # The tests of whole clusters that ask for -short: testing.Short() and sequences.Count stand in the test itself.
@@ -115,7 +115,7 @@ e2e-vm e2e-vm-long: build
 
 # The tests of the tests: plants bugs one at a time, outside the tree; each must be caught. NAME=wal tries those that begin so.
 planted:
-	$(GO) run ./internal/planted $(NAME)
+	$(GO) run ./internal/testing/planted $(NAME)
 
 # No failed request, in full: 50,000 requests over kept connections and 50,000 over new ones by 50 clients each, as fast as they are answered, during
 # each thing that happens. RATE=n asks for no more than n a second.
@@ -145,8 +145,8 @@ bench: build $(BIN)/nsexec $(ETCD) $(if $(HISTORY),$(OLD))
 $(ETCD): bench/etcd/go.mod bench/etcd/go.sum
 	cd bench/etcd && $(GO) build -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
 
-$(BIN)/nsexec: internal/kerneltest/nsexec/main.go
-	$(GO) build -o $@ ./internal/kerneltest/nsexec
+$(BIN)/nsexec: internal/testing/kerneltest/nsexec/main.go
+	$(GO) build -o $@ ./internal/testing/kerneltest/nsexec
 
 # What a change must pass beside the tests: formatting, vet, staticcheck, the proto files' lint, compatibility and freshness.
 verify: $(TOOLS)/stamp
@@ -154,7 +154,7 @@ verify: $(TOOLS)/stamp
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	$(GO) test ./internal/archtest
+	$(GO) test ./internal/testing/archtest
 	cd proto && PATH=$(TOOLS):$$PATH buf lint
 	cd proto && PATH=$(TOOLS):$$PATH buf breaking --against baseline.binpb
 	rm -rf .cache/proto && mkdir -p .cache/proto && cd proto && PATH=$(TOOLS):$$PATH buf generate -o $(CURDIR)/.cache/proto

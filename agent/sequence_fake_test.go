@@ -14,7 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
-	"github.com/swarmnet/swarmnet/internal/sequences"
+	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 )
 
 // TestRandomCommands runs random sequences of user commands on sandboxes. Daemons end between any two changes of the

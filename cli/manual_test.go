@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet/internal/manual"
+	"github.com/swarmnet/swarmnet/internal/testing/manual"
 )
 
 // lookUp parses a command line, without the program's name, like Run, but does not run it. If whole is set, it also

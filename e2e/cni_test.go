@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
-	"github.com/swarmnet/swarmnet/internal/cnitest"
+	"github.com/swarmnet/swarmnet/internal/testing/cnitest"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
-	"github.com/swarmnet/swarmnet/internal/cnitest"
-	"github.com/swarmnet/swarmnet/internal/testwait"
+	"github.com/swarmnet/swarmnet/internal/testing/cnitest"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )

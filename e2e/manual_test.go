@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/manual"
+	"github.com/swarmnet/swarmnet/internal/testing/manual"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 

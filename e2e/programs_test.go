@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/manual"
+	"github.com/swarmnet/swarmnet/internal/testing/manual"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/sequences"
+	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 

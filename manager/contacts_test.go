@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/testwait"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
 // onWrite is a log that calls a function for each record.

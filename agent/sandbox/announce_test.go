@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 // dual returns an interface with addresses of both families: 10.0.VNI.HOST and fd00::VNI:HOST.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/internal/testwait"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
 func script(t *testing.T, dir, text string) string {

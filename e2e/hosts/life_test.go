@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
-	"github.com/swarmnet/swarmnet/internal/manual"
+	"github.com/swarmnet/swarmnet/internal/testing/manual"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/firewall"
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 // sh runs a command line in the host's namespace and returns its output.

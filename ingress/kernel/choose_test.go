@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 func TestChooseRefusesWhatIsNoWish(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 // six returns the IPv6 address that belongs to an IPv4 address of a dual-stack cluster.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testwait"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
 // polite is a server that shuts down without failing a client. During shutdown, each reply is the last one of its

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 // guest6 adds a sandbox on a dual-stack network, with the addresses 172.18.N.HOST and fd18:0:0:N::HOST.

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 // draw returns a random table with a few sets, maps and chains. The names come from a small list, so two tables share

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 // When AddAddr returns, an IPv6 address is local, although the kernel does this with a delay.

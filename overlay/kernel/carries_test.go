@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 
 // mostBeyond is the number of octets by which a device may exceed its MTU: 4 for a VLAN tag (IEEE 802.1Q), twice.

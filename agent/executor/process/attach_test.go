@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/testwait"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
 // joinTo attaches to a workload and collects its output.

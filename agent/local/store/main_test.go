@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/sequences"
+	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 )
 
 func TestMain(m *testing.M) { sequences.Default(3000); os.Exit(m.Run()) }

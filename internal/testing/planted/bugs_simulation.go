@@ -3,7 +3,7 @@ package main
 // simulationBugs are bugs in the interaction of parts that work correctly on their own. They appear when a cluster is
 // partitioned and healed.
 func simulationBugs() []Bug {
-	cutAndHeal := Test{"internal/simulation", "TestCutAndHeal/first"}
+	cutAndHeal := Test{"internal/testing/simulation", "TestCutAndHeal/first"}
 	return []Bug{{
 		Name: "cut-withdraw-what-ended", File: "agent/task/decide.go",
 		Old:  "	if in.Told.Terminal() {\n		return gossip.EndpointUnknown\n	}\n	return gossip.EndpointDraining\n",

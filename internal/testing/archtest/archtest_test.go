@@ -51,7 +51,7 @@ var rules = []struct {
 	{"agent", module + "/manager", nil, "managers and agents meet in proto"},
 	{"", "github.com/hashicorp/memberlist", []string{"gossip/member"}, "memberlist is one adapter of the gossip tables"},
 	{"", "github.com/containerd", []string{"agent/executor/containerd"}, "one package talks to containerd"},
-	{"", "github.com/containernetworking/cni", []string{"driver/cni", "engine/cniplugin", "internal/cnitest"}, "driver/cni alone calls CNI plugins, and engine/cniplugin is one"},
+	{"", "github.com/containernetworking/cni", []string{"driver/cni", "engine/cniplugin", "internal/testing/cnitest"}, "driver/cni alone calls CNI plugins, and engine/cniplugin is one"},
 	{"", "go.etcd.io/raft/v3", []string{"manager/raftnode"}, "raftnode alone knows raft"},
 	{"manager/raftnode", module + "/manager/state", nil, "raftnode knows nothing of what it replicates"},
 	{"", "github.com/spf13/cobra", []string{"cli", "cmd", "lab", "internal/docgen"}, "only the command line parses a command line"},
@@ -68,19 +68,19 @@ var networkLibraries = []string{
 // networkUsers lists the packages that use these libraries, except for packages called kernel and the packages below
 // the listed ones.
 var networkUsers = map[string]string{
-	"agent":                  "sends name queries from inside sandboxes",
-	"agent/kernelwatch":      "follows the kernel's events",
-	"agent/sandbox":          "makes the sandboxes",
-	"agent/executor/process": "starts workloads in their sandbox",
-	"driver/cni":             "hands sandboxes to the plugins",
-	"engine/cniplugin":       "checks a container's interface",
-	"lab":                    "makes the namespaces and links of its nodes",
-	"bench":                  "makes networks by hand to compare with",
-	"internal/nl":            "wraps rtnetlink and conntrack",
-	"internal/redirect":      "leads the queries of a sandbox to its resolver",
-	"internal/nft":           "wraps nftables",
-	"internal/kerneltest":    "makes namespaces for tests",
-	"internal/cnitest":       "is a plugin for tests",
+	"agent":                       "sends name queries from inside sandboxes",
+	"agent/kernelwatch":           "follows the kernel's events",
+	"agent/sandbox":               "makes the sandboxes",
+	"agent/executor/process":      "starts workloads in their sandbox",
+	"driver/cni":                  "hands sandboxes to the plugins",
+	"engine/cniplugin":            "checks a container's interface",
+	"lab":                         "makes the namespaces and links of its nodes",
+	"bench":                       "makes networks by hand to compare with",
+	"internal/nl":                 "wraps rtnetlink and conntrack",
+	"internal/redirect":           "leads the queries of a sandbox to its resolver",
+	"internal/nft":                "wraps nftables",
+	"internal/testing/kerneltest": "makes namespaces for tests",
+	"internal/testing/cnitest":    "is a plugin for tests",
 }
 
 // namespaceCalls are only allowed in internal/netns. Packages that start processes in namespaces use SysProcAttr

@@ -18,7 +18,7 @@ func TestListIsUpToDate(t *testing.T) {
 	}
 	names := map[string]bool{}
 	for _, b := range all {
-		source, err := os.ReadFile(filepath.Join("..", "..", b.File))
+		source, err := os.ReadFile(filepath.Join("..", "..", "..", b.File))
 		if err != nil {
 			t.Errorf("%s: %v", b.Name, err)
 			continue

@@ -1,6 +1,6 @@
 // Command planted proves that the tests find bugs. It plants one bug at a time, outside the source tree, and runs the
-// test that must then fail. Usage: go run ./internal/planted [-v] [NAME…]. NAME is the name of a bug or its beginning.
-// The exit status is 1 unless every bug is found.
+// test that must then fail. Usage: go run ./internal/testing/planted [-v] [NAME…]. NAME is the name of a bug or its
+// beginning. The exit status is 1 unless every bug is found.
 package main
 
 import (

@@ -20,7 +20,7 @@ import (
 // A bug that does not compile proves nothing. This test does not run the compiler. It checks one package for each bug
 // with the export data of the imported packages from the build cache, which is fast.
 func TestEveryBugCompiles(t *testing.T) {
-	root := filepath.Join("..", "..")
+	root := filepath.Join("..", "..", "..")
 	p := newPackages(t, root)
 	for _, b := range bugs() {
 		source, err := os.ReadFile(filepath.Join(root, b.File))
