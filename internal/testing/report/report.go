@@ -1,0 +1,134 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// slow is the duration in seconds from which a test that passed is named.
+const slow = 20
+
+// event is a line of `go test -json`; see `go doc test2json`.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64
+}
+
+type test struct{ pkg, name string }
+
+type report struct {
+	out                     io.Writer
+	output                  map[test][]string // of the tests and packages that have not ended
+	passed, failed, skipped int
+	unlisted                []string
+}
+
+func run(in io.Reader, out io.Writer, strict bool) error {
+	r := report{out: out, output: map[test][]string{}}
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, 64<<20)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) == nil && e.Action != "" {
+			r.event(e)
+		} else {
+			r.text(lines.Text())
+		}
+	}
+	for _, skip := range r.unlisted {
+		fmt.Fprintln(out, "skipped:", skip)
+	}
+	fmt.Fprintf(out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
+	switch {
+	case lines.Err() != nil:
+		return lines.Err()
+	case r.failed > 0:
+		return errors.New("tests failed")
+	case r.passed+r.skipped == 0:
+		return errors.New("no test ran")
+	case strict && len(r.unlisted) > 0:
+		return errors.New("make the skipped tests run, or list them in internal/testing/report/skips.go")
+	}
+	return nil
+}
+
+func (r *report) event(e event) {
+	t := test{e.Package, e.Test}
+	switch e.Action {
+	case "build-output":
+		fmt.Fprint(r.out, e.Output)
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			r.output[t] = append(r.output[t], e.Output)
+		}
+	case "pass", "fail", "skip":
+		output := r.output[t]
+		delete(r.output, t)
+		if e.Test == "" {
+			r.packageEnded(e, output)
+		} else {
+			r.testEnded(e, strings.Join(output, ""))
+		}
+	}
+}
+
+func (r *report) testEnded(e event, output string) {
+	switch e.Action {
+	case "pass":
+		r.passed++
+		if e.Elapsed >= slow && !strings.Contains(e.Test, "/") {
+			fmt.Fprintf(r.out, "%5.0f s %s\n", e.Elapsed, e.Test)
+		}
+	case "fail":
+		r.failed++
+		fmt.Fprint(r.out, output)
+	case "skip":
+		r.skip(e.Test, output)
+	}
+}
+
+func (r *report) packageEnded(e event, output []string) {
+	switch {
+	case e.Action == "pass" && len(output) > 0:
+		fmt.Fprint(r.out, output[len(output)-1])
+	case e.Action == "fail":
+		r.failed++
+		// A panic or a timeout leaves tests without an end, and its trace in the output of one of them.
+		byName := func(a, b test) int { return strings.Compare(a.name, b.name) }
+		for _, t := range slices.SortedFunc(maps.Keys(r.output), byName) {
+			if t.pkg == e.Package {
+				fmt.Fprintf(r.out, "--- NOT ENDED: %s\n%s", t.name, strings.Join(r.output[t], ""))
+			}
+		}
+		fmt.Fprint(r.out, strings.Join(output, ""))
+	}
+}
+
+// text handles a line of `go test -v`, which is how the virtual machine reports.
+func (r *report) text(line string) {
+	fmt.Fprintln(r.out, line)
+	if words := strings.Fields(line); len(words) >= 3 && words[0] == "---" {
+		switch words[1] {
+		case "PASS:":
+			r.passed++
+		case "FAIL:":
+			r.failed++
+		case "SKIP:":
+			r.skip(words[2], "")
+		}
+	}
+}
+
+func (r *report) skip(name, output string) {
+	r.skipped++
+	if !listed(name, output) {
+		message, _, _ := strings.Cut(output, "--- SKIP")
+		r.unlisted = append(r.unlisted, name+" "+strings.TrimSpace(message))
+	}
+}

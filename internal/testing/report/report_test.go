@@ -1,0 +1,69 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const sample = `package sample
+
+import "testing"
+
+func TestPasses(t *testing.T)   { t.Log("chatter") }
+func TestFails(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Error("the cause") }) }
+func TestLong(t *testing.T)     { t.Skip("long: -short leaves it out") }
+func TestUnlisted(t *testing.T) { t.Skip("no frobnicator") }
+func TestPanics(t *testing.T)   { go panic("the trace"); select {} }
+`
+
+// The input comes from the go command, so that a change of its format shows.
+func TestReport(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "sample_test.go")
+	if err := os.WriteFile(file, []byte(sample), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	program := filepath.Join(dir, "sample.test")
+	if out, err := exec.Command("go", "test", "-vet=off", "-c", "-o", program, file).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, c := range []struct {
+		run           string
+		plain, strict bool
+		want, err     string
+	}{
+		{run: "Passes|Long", strict: true, want: "1 passed, 0 failed, 1 skipped"},
+		{run: "Passes|Fails", want: "the cause", err: "failed"},
+		{run: "Passes|Panics", want: "the trace", err: "failed"},
+		{run: "Unlisted", want: "no frobnicator"},
+		{run: "Unlisted", strict: true, want: "TestUnlisted", err: "skips.go"},
+		{run: "Unlisted", plain: true, strict: true, want: "skipped: TestUnlisted", err: "skips.go"},
+		{run: "Fails", plain: true, want: "the cause", err: "failed"},
+		{run: "Nothing", err: "no test ran"},
+	} {
+		cmd := exec.Command("go", "tool", "test2json", "-p", "sample", program, "-test.v=test2json", "-test.run", c.run)
+		if c.plain {
+			cmd = exec.Command(program, "-test.v", "-test.run", c.run)
+		}
+		in, _ := cmd.CombinedOutput() // some of the tests fail
+		var out strings.Builder
+		err := run(strings.NewReader(string(in)), &out, c.strict)
+		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+			t.Errorf("%+v: error %v", c, err)
+		}
+		if !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "chatter") {
+			t.Errorf("%+v: output\n%s", c, &out)
+		}
+	}
+}
+
+func TestEachSkipHasAReason(t *testing.T) {
+	for _, s := range allowedSkips {
+		if s.reason == "" || s.test == "." && s.message == "" {
+			t.Errorf("%+v needs a reason, and a test or a message", s)
+		}
+	}
+}

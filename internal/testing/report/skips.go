@@ -1,0 +1,30 @@
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// allowedSkip is a skip that is right on a machine where .ci/run has installed what the tests need.
+type allowedSkip struct {
+	test    string // regular expression for the name
+	message string // part of the test's output
+	reason  string
+}
+
+var allowedSkips = []allowedSkip{
+	{".", "long: ", "another step of .ci/run or of make test-full runs it"},
+	{"^TestKernel|^TestE2EIPVSRepaired$", "needs IPVS", "make e2e-vm runs it on a kernel with IPVS"},
+	{"^TestKernel.*VLAN", "needs ", "make e2e-vm runs it on a kernel with VLANs"},
+	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "make e2e-vm-long runs it"},
+	{"^TestKernelHealing/", "", "each damage is tried on each link, and some links have no address or route to delete"},
+	{"^Test(UnitAndDeb|RPM)$", "make e2e-hosts runs it", "it needs the machines with systemd"},
+	{"^TestContainersOfNerdctl", "SWARMNET_NERDCTL", "make e2e-nerdctl runs it, after a build of minutes"},
+}
+
+func listed(name, output string) bool {
+	return slices.ContainsFunc(allowedSkips, func(s allowedSkip) bool {
+		return regexp.MustCompile(s.test).MatchString(name) && strings.Contains(output, s.message)
+	})
+}
