@@ -4,28 +4,38 @@ GO        ?= go
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT    := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 LDFLAGS   := -s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$(VERSION) -X github.com/swarmnet/swarmnet/internal/version.Commit=$(COMMIT)
-# All targets but test-race compile in one way, so that each package is compiled once. Tests are vetted by make verify alone.
+# All targets without the race detector compile in one way, so that each package is compiled once. Tests are vetted by make verify alone.
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath -buildvcs=%,$(shell $(GO) env GOFLAGS)) -trimpath -buildvcs=false
 TEST      := $(GO) test -vet=off -ldflags=-w
 # The race detector needs a C compiler; a machine with nothing but Go runs the same tests without it.
 RACE      := $(shell command -v gcc >/dev/null 2>&1 && echo -race)
-RACETEST  := CGO_ENABLED=$(if $(RACE),1,0) $(TEST) $(RACE)
+RACEGO    := CGO_ENABLED=$(if $(RACE),1,0) $(GO)
+RACETEST  := $(RACEGO) test $(RACE) -vet=off -ldflags=-w
+# REPORT ends a command of tests. With STRICT=1, a skip fails unless internal/testing/report/skips.go lists it.
+CHECK      = $(GO) run ./internal/testing/report $(if $(STRICT),-strict)
+REPORT     = -json | $(CHECK)
 BIN       := $(CURDIR)/bin
 TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
 NODE      := $(CURDIR)/.cache/node
 ETCD      := .cache/etcd/etcd
-# The version that upgrades are tested from, built from the repository's history. A shallow clone lacks it.
+# The first and the latest release, built from the repository's history. A shallow clone lacks them.
 FIRST     := d4e4607
-OLD       := $(CURDIR)/.cache/$(FIRST)/bin/swarmnet
-HISTORY   := $(shell git cat-file -e '$(FIRST)^{commit}' 2>/dev/null && echo yes)
+LATEST    := a56c981
+program    = $(if $(shell git rev-parse -q --verify '$(1)^{commit}' 2>/dev/null),$(CURDIR)/.cache/$(1)/bin/swarmnet)
+OLD       := $(call program,$(FIRST))
+RELEASE   := $(call program,$(LATEST))
 # Packages with tests of the kernel's side, and those that need no kernel (whole clusters have their own target).
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
-.PHONY: all build demo test test-unit test-kernel e2e test-long test-race e2e-long e2e-containers e2e-nerdctl e2e-upgrade soak e2e-vm e2e-vm-long planted flood schedules captures fuzz bench verify proto fmt clean
+.PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
+.PHONY: e2e-containers e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
+.PHONY: precompile race-program verify apidiff proto fmt clean
 all: build
+
+include deploy/release.mk
 
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/swarmnet ./cmd/swarmnet
@@ -41,77 +51,101 @@ test: test-unit test-kernel e2e
 # Most of these tests wait, so more of them run at a time than there are processors.
 MANY := -p 4 -parallel 8
 test-unit:
-	$(TEST) $(MANY) $(SHORT) -skip '^TestKernel' $(UNIT)
+	$(TEST) $(MANY) $(SHORT) -skip '^TestKernel' $(UNIT) $(REPORT)
 
 # Each test binary gets a network, mount (and for an ordinary user: user) namespace of its own.
+KERNELTESTS = -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
 test-kernel: $(BIN)/nsexec
-	SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
+	SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) $(KERNELTESTS) $(REPORT)
 
-E2E := SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(if $(HISTORY),$(OLD)) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 40m -p 1
+E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 40m -p 1
 e2e: build $(CNI)/stamp
 	.ci/install iproute2 procps
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
-	$(E2E) $(SHORT) ./lab/... ./e2e/...
+	$(E2E) $(SHORT) ./lab/... ./e2e/... $(REPORT)
 
-# The long tests: everything with the race detector, all seeds, and the tests that -short leaves out or cuts.
-test-long: test-race e2e-long e2e-containers planted e2e-vm
+# The slow rest, for which .ci/run has no time.
+test-full test-long:
+	.ci/run full
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
+test-seeds:
+	$(TEST) -skip '^TestKernel' $(SEEDED) $(REPORT)
+	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
+
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./manager/dispatcher
-test-race: $(BIN)/nsexec
-	$(TEST) -skip '^TestKernel' $(SEEDED) ./internal/testing/planted
-	$(TEST) ./manager -run '^TestHistories$$' -seeds 500
-	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES)
-	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/testing/planted),$(UNIT))
-	SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
+# The helpers of tests and the simulation are not the product, and take minutes with the race detector.
+RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/testing/planted),$(UNIT))
+HELPERS  = $(shell $(GO) list ./internal/testing/...)
+test-race:
+	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(filter-out ./internal/testing/%,$(SEEDED)) $(BUBBLES) $(REPORT)
+	$(RACETEST) $(MANY) -short -skip '^TestKernel' $(filter-out $(HELPERS),$(RACED)) $(REPORT)
+test-race-full: $(BIN)/nsexec
+	$(RACETEST) -cpu 1 -short ./internal/testing/simulation $(REPORT)
+	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(RACED) $(REPORT)
+	SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) $(REPORT)
+
+# Labs whose daemons and commands have the race detector. It writes each race to a file, which fails the target.
+RACY := PublishedPort NamesAndVIP NodeDies StartFirstAnswersThroughout FailingUpdates ManagerKilledAmidWrites \
+  EncryptedNetwork PolicyOnEveryWay RolesAndAuditLog Lifecycle ServiceLogsOfAllTasks Metrics
+oneOf = '^($(subst $() ,|,$(strip $(1))))$$'
+race-program:
+	CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o .cache/race/swarmnet ./cmd/swarmnet
+e2e-race: race-program
+	races=$$(mktemp -d); chmod 1777 $$races; trap 'rm -rf $$races' EXIT; status=0; \
+	GORACE="log_path=$$races/race atexit_sleep_ms=0" SWARMNET_BIN=$(CURDIR)/.cache/race/swarmnet \
+	  $(TEST) -count=1 -parallel 3 -run $(call oneOf,$(RACY:%=TestE2E%)) ./e2e $(REPORT) || status=1; \
+	if grep -rh '' $$races; then exit 1; fi; exit $$status
 
 # The tests of whole clusters that ask for -short: testing.Short() and sequences.Count stand in the test itself.
 LONG = $(shell awk -F'[^A-Za-z0-9]+' '/^func / { name = $$2 } name ~ /^Test/ && /testing\.Short|sequences\.Count/ { print name; name = "" }' lab/*_test.go e2e/*_test.go)
-e2e-long: build $(CNI)/stamp $(if $(HISTORY),$(OLD)) $(if $(shell command -v npm),$(NODE)/stamp)
-	NODE_PATH=$(NODE)/node_modules $(E2E) -run '^($(subst $() ,|,$(LONG)))$$' ./lab ./e2e
+# These take minutes, or need the first release. e2e-slow runs them, and e2e-long the others.
+SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxesLeaveNothing CreateToAnswer BlackHole \
+  RandomCommands Upgrade OldPrograms PolicyAndOlderWorker ResolverAcrossVersions AdminCertOfTheFirstVersion GossipKeys \
+  EncryptionFailsClosed)
+NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
+e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)
+	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(filter-out $(SLOW),$(LONG))) ./lab ./e2e $(REPORT)
+e2e-slow: build $(CNI)/stamp $(OLD) $(NODEJS)
+	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(SLOW)) ./e2e $(REPORT)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp
 	.ci/install $(ENGINES)
-	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' ./e2e
+	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' ./e2e $(REPORT)
 
-# Debian 12 has no nerdctl, and its build takes minutes. So its test is not part of test-long.
+# Debian 12 has no nerdctl, and its build takes minutes. So its test has a target of its own.
 e2e-nerdctl: build
 	.ci/install $(ENGINES)
 	cd tools/nerdctl && $(GO) build -ldflags '-s -w' -o $(CURDIR)/.cache/nerdctl/ tool
 	SWARMNET_NERDCTL=$(CURDIR)/.cache/nerdctl/nerdctl $(E2E) -v -run Nerdctl ./e2e
 
-# Upgrades from the first version whose stored forms are kept, and back: see e2e/upgrade_test.go.
-$(OLD):
-	rm -rf .cache/$(FIRST) && mkdir -p .cache/$(FIRST)
-	git archive $(FIRST) | tar -x -C .cache/$(FIRST)
-	cd .cache/$(FIRST) && $(GO) build -ldflags '-s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$(FIRST)' -o $@ ./cmd/swarmnet
-e2e-upgrade: build $(OLD)
-	$(E2E) -v -run '^TestE2EUpgrade$$' ./e2e
+# Upgrades from each release, and back: see e2e/upgrade_test.go.
+$(CURDIR)/.cache/%/bin/swarmnet:
+	rm -rf .cache/$* && mkdir -p .cache/$*
+	git archive $* | tar -x -C .cache/$*
+	cd .cache/$* && $(GO) build -ldflags '-s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$*' -o $@ ./cmd/swarmnet
+e2e-upgrade: build $(OLD) $(RELEASE)
+	$(E2E) -v -run '^TestE2EUpgrade' ./e2e
 
-# Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-long` has minutes of it, and a fixed walk of members. A failure prints its seed and steps.
+# Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-slow` has minutes of it, and a fixed walk of members. A failure prints its seed and steps.
 DURATION ?= 10m
 soak: build
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) SWARMNET_SEED=$(SEED) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
 
-# What this machine's kernel may lack, on Debian's kernel in a virtual machine: the same kernel tests, static, and a lab.
-# e2e-vm-long has tests of whole clusters over IPVS that take as long again: updates without failed requests, a node that dies, external services; and the
-# healing of a node, thing by thing.
+# Tests on Debian's kernel in a virtual machine. e2e-vm has those that need its IPVS or VLANs, and e2e-vm-long the rest.
 VM := .cache/vm/files
 e2e-vm: GUEST := e2e/vm/guest.sh
 e2e-vm-long: GUEST := e2e/vm/guest-long.sh
 e2e-vm e2e-vm-long: build
 	rm -rf $(VM) && mkdir -p $(VM)
 	cp $(BIN)/swarmnet $(VM)/
-	$(TEST) -c -ldflags '-s -w' -o $(VM)/ingress.test ./ingress/kernel
-	$(TEST) -c -ldflags '-s -w' -o $(VM)/overlay.test ./overlay/kernel
-	$(TEST) -c -ldflags '-s -w' -o $(VM)/agent.test ./agent
-	$(TEST) -c -ldflags '-s -w' -o $(VM)/e2e.test ./e2e
-	$(GO) run ./e2e/vm -timeout 30m -files $(VM) $(VMFLAGS) $(GUEST)
+	for p in ingress/kernel overlay/kernel agent agent/sandbox e2e; do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
+	$(GO) run ./e2e/vm -timeout 30m -files $(VM) $(VMFLAGS) $(GUEST) | $(CHECK)
 
 # The tests of the tests: plants bugs one at a time, outside the tree; each must be caught. NAME=wal tries those that begin so.
 planted:
@@ -128,7 +162,7 @@ schedules: build
 	SWARMNET_SCHEDULES=20 SWARMNET_CUT=30 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run CutAndHeal ./e2e
 
 # Encrypted networks fail closed, in full: a capture on the lab's switch during 200 random schedules. SEED=n gives others.
-captures: build $(if $(HISTORY),$(OLD))
+captures: build $(OLD)
 	SWARMNET_SCHEDULES=200 SWARMNET_SEED=$(SEED) $(E2E) -timeout 3h -v -run EncryptionFailsClosed ./e2e
 
 # Each fuzz target for FUZZTIME; other targets run only their seeds. NAME=Parse takes those that begin with FuzzParse.
@@ -138,8 +172,8 @@ fuzz:
 	  (cd $$(dirname $$file) && $(TEST) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s) || status=1; \
 	done; exit $$status; }
 
-bench: build $(BIN)/nsexec $(ETCD) $(if $(HISTORY),$(OLD))
-	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(if $(HISTORY),$(OLD)) $(GO) run ./bench
+bench: build $(BIN)/nsexec $(ETCD) $(OLD)
+	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(OLD) $(GO) run ./bench
 
 # etcd, to compare with; a module apart, too.
 $(ETCD): bench/etcd/go.mod bench/etcd/go.sum
@@ -148,8 +182,12 @@ $(ETCD): bench/etcd/go.mod bench/etcd/go.sum
 $(BIN)/nsexec: internal/testing/kerneltest/nsexec/main.go
 	$(GO) build -o $@ ./internal/testing/kerneltest/nsexec
 
+# .ci/run compiles this beside the first tests, which mostly wait.
+precompile: race-program $(PACKER)
+	$(RACETEST) -exec true -run '^$$' $(filter-out $(HELPERS),$(UNIT)) >/dev/null
+
 # What a change must pass beside the tests: formatting, vet, staticcheck, the proto files' lint, compatibility and freshness.
-verify: $(TOOLS)/stamp
+verify: $(TOOLS)/stamp apidiff
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt would change:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
@@ -162,13 +200,21 @@ verify: $(TOOLS)/stamp
 	cp docs/api.md .cache/ && $(call APIDOC,$(CURDIR)/.cache/api.md)
 	diff -q docs/api.md .cache/api.md || { echo "docs/api.md is stale: run make proto"; exit 1; }
 
+# Every importable package keeps what the latest release exports. Only the generated gRPC interfaces may gain methods.
+MODULE := github.com/swarmnet/swarmnet
+apidiff: $(TOOLS)/stamp $(RELEASE)
+	@test -n '$(RELEASE)' || { echo "apidiff needs commit $(LATEST): run git fetch --unshallow"; exit 1; }
+	cd .cache/$(LATEST) && $(TOOLS)/apidiff -m -w exported $(MODULE)
+	$(TOOLS)/apidiff -m -incompatible .cache/$(LATEST)/exported $(MODULE) >.cache/apidiff 2>&1 || { cat .cache/apidiff; exit 1; }
+	! grep -vE '^Ignoring internal package|^- \./proto/swarmnet/v1\.\w+(Client|Server)\.\w+: added$$' .cache/apidiff
+
 # Generated code is committed beside the proto files, and the reference of the API within its page of the manual.
 APIDOC = cd proto && PATH=$(TOOLS):$$PATH buf build -o - | $(GO) run ../internal/apidoc $(1)
 proto: $(TOOLS)/stamp
 	cd proto && PATH=$(TOOLS):$$PATH buf lint && PATH=$(TOOLS):$$PATH buf generate
 	$(call APIDOC,$(CURDIR)/docs/api.md)
 
-# buf and its plugins live in a module apart: they need minutes to build and nobody else's versions.
+# buf, its plugins and apidiff live in a module apart: they need minutes to build and nobody else's versions.
 $(TOOLS)/stamp: tools/go.mod tools/go.sum
 	mkdir -p $(TOOLS)
 	cd tools && $(GO) build -o $(TOOLS)/ tool
@@ -185,8 +231,6 @@ $(NODE)/stamp: tools/node/package.json tools/node/package-lock.json
 	mkdir -p $(NODE) && cp $^ $(NODE)
 	cd $(NODE) && npm ci --ignore-scripts --no-audit --no-fund
 	touch $@
-
-include deploy/release.mk
 
 fmt:
 	gofmt -w $$(git ls-files '*.go')

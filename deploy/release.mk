@@ -5,7 +5,7 @@ PACKER    := .cache/release/release
 HOSTS     := .cache/hosts
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 
-.PHONY: packages release test-deploy e2e-hosts e2e-hosts-vm hosts-packages
+.PHONY: packages release test-deploy test-deploy-files e2e-hosts e2e-hosts-vm hosts-packages
 
 packages: KINDS := deb,rpm
 release: KINDS := deb,rpm,archive,image,components
@@ -21,13 +21,14 @@ packages release: $(PACKER)
 $(PACKER): $(wildcard tools/release/*)
 	cd tools/release && $(GO) build -o ../../$@ .
 
-# Two releases are equal, `go install` works, and the files for Vagrant and Kind are valid.
-test-deploy:
-	cd tools/release && $(TEST) -count=1 -timeout 30m .
+# Two releases are equal, `go install` works, and the files for Vagrant and Kind are valid. test-deploy-files only has the last.
+test-deploy-files: DEPLOYFLAGS := -short
+test-deploy test-deploy-files:
+	$(GO) test -C tools/release -vet=off -ldflags=-w -count=1 -timeout 30m $(DEPLOYFLAGS) . $(REPORT)
 
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
-ONHOSTS = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 -timeout 40m -v ./e2e/hosts
+ONHOSTS = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 -timeout 40m ./e2e/hosts $(REPORT)
 e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(HOSTS)/root)
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 

@@ -131,7 +131,7 @@ func TestE2ESocketGroup(t *testing.T) {
 func TestE2EAdminCertOfTheFirstVersion(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {

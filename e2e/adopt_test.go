@@ -28,7 +28,7 @@ func (c engineLab) callPlugin(command, id, ifname, network, more string) string 
 
 func TestE2EPluginAdoptsNamespaces(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip(err)

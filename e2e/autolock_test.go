@@ -74,7 +74,7 @@ func (c cluster) diskIsSealed(node string) {
 func TestE2EAutolock(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	config := lab.Config{Binary: binary, Managers: 3, Workers: 1, InitArgs: []string{"--node-down-after", "5m"}}
 	c := cluster{labtest.Up(t, config), t}

@@ -26,7 +26,7 @@ const chaosFor = 100 * time.Second
 // port must answer on every node, and nothing may be left of removed objects.
 func TestE2EChaos(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	seed, duration := chaosOptions(t, chaosFor)
 	c := newChaos(up(t), seed)

@@ -16,7 +16,7 @@ import (
 // Certificates have their default life. In further steps, all hosts have no power until about their end, or for years.
 func TestE2EMembersWithClocksApart(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	clocks := buildWithClocks(t) // alone, because it loads the machine
 	t.Parallel()

@@ -30,7 +30,7 @@ type cutHeal struct {
 // in each (30), and $SWARMNET_SEED the seed of the first.
 func TestE2ECutAndHeal(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := &cutHeal{cluster: up(t), watches: map[string]*background{}, tmp: map[string]bool{}}
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")

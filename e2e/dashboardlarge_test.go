@@ -23,7 +23,7 @@ import (
 // processors, so a stand-in answers for the managers.
 func TestE2EDashboardLarge(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}
 	b := c.browser("n1")

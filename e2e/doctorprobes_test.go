@@ -78,7 +78,7 @@ func managerAndWorker(t *testing.T) cluster {
 // With ufw's defaults on one node, doctor names the policy on both nodes, and its cures work as typed.
 func TestE2EDoctorBesideUFW(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	needPrograms(t, "ufw")
@@ -125,7 +125,7 @@ func TestE2EDoctorBesideLegacyIPTables(t *testing.T) {
 // managers.
 func TestE2EGossipPortClosed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	needPrograms(t, "iptables")

@@ -169,7 +169,7 @@ func TestE2EEncryptedNetwork(t *testing.T) {
 // TestE2EEncryptAll encrypts a running cluster on an IPv6 underlay, narrows a path, moves the port, and goes back.
 func TestE2EEncryptAll(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	s := upSecret(t, lab.Underlay{IPv6: true}, "")
@@ -289,7 +289,7 @@ func (s secretLab) unable(node, program, why string) {
 // work again after each schedule. Five schedules have every event.
 func TestE2EEncryptionFailsClosed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	schedules, err := strconv.Atoi(os.Getenv("SWARMNET_SCHEDULES"))

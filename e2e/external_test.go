@@ -40,7 +40,7 @@ func (c cluster) awaitTasks(port int, want ...string) {
 // published port must lead to them. No request may fail when such sandboxes start, stop or are removed.
 func TestE2EExternalService(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")

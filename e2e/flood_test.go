@@ -107,7 +107,7 @@ func (c cluster) createWhoami(name string, port, replicas int, flags ...string) 
 // whichever node they use, over existing and over new connections.
 func TestE2ENoFailedRequestWhileTasksComeAndGo(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
@@ -124,7 +124,7 @@ func TestE2ENoFailedRequestWhileTasksComeAndGo(t *testing.T) {
 
 func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
@@ -146,7 +146,7 @@ func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 // the state in the kernel remains.
 func TestE2ENoFailedRequestWithoutDaemons(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

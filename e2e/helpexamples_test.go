@@ -154,7 +154,7 @@ func exampleScript(dir, line string) string {
 func TestE2EHelpExamples(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	var ofLab, ofMembers []string
 	var others []helpPage

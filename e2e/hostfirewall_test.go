@@ -40,7 +40,7 @@ const ownFiles = `for d in /etc /var/log; do t=$(mktemp -d /run/own.XXXXXX) && c
 // rules of swarmnet may be left in the firewall.
 func TestE2EHostFirewalls(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}

@@ -259,7 +259,7 @@ func TestE2EIPv6Underlay(t *testing.T) {
 // TestE2EDemoIPv6 runs the demo over IPv6.
 func TestE2EDemoIPv6(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	name := labtest.Name(t)

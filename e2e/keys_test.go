@@ -38,7 +38,7 @@ func TestE2ELimitedJoinTokens(t *testing.T) {
 // TestE2EGossipKeys removes n5. n2 runs the old version if there is one, n3 reaches no manager, and n4 is off.
 func TestE2EGossipKeys(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	needPrograms(t, "iptables")

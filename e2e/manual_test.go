@@ -18,7 +18,7 @@ import (
 func TestE2EManual(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	pages, err := manual.Pages("..")
 	if err != nil {

@@ -21,7 +21,7 @@ const (
 	// certExpiry is the shortest life of certificates. A node that sleeps so long wakes up with one that has run out.
 	certExpiry        = time.Minute
 	defaultCertExpiry = 90 * 24 * time.Hour
-	// memberSeed is the walk of `make test-long`. `make soak` takes another one.
+	// memberSeed is the walk of `make e2e-slow`. `make soak` takes another one.
 	memberSeed = 1
 )
 
@@ -32,7 +32,7 @@ const (
 // command, and has what was acknowledged.
 func TestE2EMembers(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	walkMembers(t, nil)

@@ -138,7 +138,7 @@ func TestE2ECreateToAnswer(t *testing.T) {
 
 func TestE2EScaleTo100(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

@@ -28,7 +28,7 @@ func (c cluster) mtu(box string) int {
 // the path carries large packets again, the networks must use them again.
 func TestE2EBlackHole(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")

@@ -134,7 +134,7 @@ func TestE2EPolicyOnEveryWay(t *testing.T) {
 func TestE2EPolicyOverTime(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	needPrograms(t, "nft", "nsenter")
 	c := newPolicyLab(t)
@@ -227,7 +227,7 @@ func TestE2EPolicyOverTime(t *testing.T) {
 func TestE2EPolicyAndOlderWorker(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {

@@ -20,7 +20,7 @@ import (
 func TestE2EPrograms(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	dir := filepath.Join(c.Dir(), "programs")
@@ -77,7 +77,7 @@ func TestE2EPrograms(t *testing.T) {
 func TestE2EOldPrograms(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	if os.Getenv("SWARMNET_OLD") == "" {
 		t.Skip("SWARMNET_OLD names no old version: make e2e-long builds it")

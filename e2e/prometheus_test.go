@@ -20,7 +20,7 @@ import (
 func TestE2EPrometheus(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	prometheus, promtool := interpreter(t, "prometheus", "--version"), interpreter(t, "promtool", "--version")
 	check := func(input string, args ...string) {

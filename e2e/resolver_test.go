@@ -97,7 +97,7 @@ func TestE2EMusl(t *testing.T) {
 func TestE2EResolverAcrossVersions(t *testing.T) {
 	old := os.Getenv("SWARMNET_OLD")
 	if testing.Short() || old == "" {
-		t.Skip("long: make test-long runs it, with the older version")
+		t.Skip("long: -short leaves it out, with the older version")
 	}
 	t.Parallel()
 	c := hosts(t, 1)

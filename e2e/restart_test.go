@@ -139,7 +139,7 @@ func TestE2EWholeClusterOffAndOn(t *testing.T) {
 // anything, so that clients do not notice the restart either.
 func TestE2EDaemonAwayForLong(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	c := up(t)

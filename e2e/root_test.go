@@ -30,7 +30,7 @@ func (c cluster) onNodes(do func(string) error, nodes ...string) {
 // TestE2ERootRotation replaces the root under load, and then while nodes and the leader are off.
 func TestE2ERootRotation(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
@@ -87,7 +87,7 @@ func TestE2ERootRotation(t *testing.T) {
 // TestE2EExternalRoot begins with an intermediate from openssl, and shows what a rotation makes invalid.
 func TestE2EExternalRoot(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed")

@@ -46,7 +46,7 @@ func cappedHost(t *testing.T, limits swarmnet.Limits) (cluster, cgroup.Group) {
 // TestE2ETenfold is described in docs/limits.md.
 func TestE2ETenfold(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	c, group := cappedHost(t, swarmnet.Limits{MemoryBytes: 256 << 20})
 	c.must("n1", "cluster", "init")

@@ -44,7 +44,7 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 		t.Run(who.name, func(t *testing.T) {
 			t.Parallel()
 			if who.long && testing.Short() {
-				t.Skip("long: make test-long runs it")
+				t.Skip("long: -short leaves it out")
 			}
 			dir, err := os.MkdirTemp("/tmp", "swarmnet-user-")
 			if err != nil {

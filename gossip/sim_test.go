@@ -297,7 +297,7 @@ func TestHealIsQuick(t *testing.T) {
 
 func TestThousandNodes(t *testing.T) {
 	if testing.Short() {
-		t.Skip("-short")
+		t.Skip("long: -short leaves it out")
 	}
 	s := newSim(1, 1000)
 	s.run(3 * time.Second) // all nodes have published their rows

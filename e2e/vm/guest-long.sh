@@ -1,11 +1,18 @@
-# What `make e2e-vm-long` runs on the guest's kernel, over IPVS: the tests of whole clusters that make e2e-vm has no time for. Programs lie beside this script.
+# `make e2e-vm-long` runs this on the guest's kernel: the tests for which guest.sh has no time. The programs lie beside it.
 set -e
-export SWARMNET_REQUIRE_KERNEL=all SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3 SWARMNET_TEST_WAIT=3m
-for test in StartFirstAnswersThroughout RemovedServiceIsGone NodeDies ExternalService; do
-	echo "== $test at $(cut -d' ' -f1 /proc/uptime) s"
-	e2e.test -test.v -test.timeout 5m -test.run "^TestE2E$test\$"
-done
-echo "== healing at $(cut -d' ' -f1 /proc/uptime) s"
-agent.test -test.v -test.timeout 10m -test.run '^TestKernelHealing$'
+export SWARMNET_REQUIRE_KERNEL=all SWARMNET_TEST_WAIT=3m
+run() {
+	echo "== $1 $2 at $(cut -d' ' -f1 /proc/uptime) s"
+	"$1.test" -test.v -test.parallel 1 -test.timeout 20m -test.run "$2" -test.skip "${3:-}"
+}
+run ingress-kernel '^TestKernel' '^TestKernel(IPVS|SwitchBalancer)|Conformance/ipvs|Conformance/by_/ipvs'
+run overlay-kernel '^TestKernel'
+# Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
+export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
+run e2e '^TestE2E(PublishedPort|NamesAndVIP|PortThatAnotherHolds|UDPClientMoves|BalancerIsTold|PolicyOnEveryWay|Limits)$'
+run e2e '^TestE2E(StartFirstAnswersThroughout|RemovedServiceIsGone|NodeDies|ExternalService)$'
+run e2e '^TestE2EConnectionsToTasks$/stopping'
+run agent '^TestKernelHealing$'
+swarmnet lab demo --short --balancer ipvs
+run e2e '^TestE2ELimitsInDelegatedCgroup$'
 echo "== the end at $(cut -d' ' -f1 /proc/uptime) s"
-e2e.test -test.v -test.timeout 10m -test.run '^TestE2ELimitsInDelegatedCgroup$'

@@ -1,22 +1,14 @@
-# What `make e2e-vm` runs on the guest's kernel. Programs are static and lie beside this script.
+# `make e2e-vm` runs this on the guest's kernel: the tests that need its IPVS or VLANs. The programs lie beside it.
 set -e
 export SWARMNET_REQUIRE_KERNEL=all SWARMNET_TEST_WAIT=3m
-E2E='TestE2EPublishedPort|TestE2ENamesAndVIP|TestE2EPortThatAnotherHolds|TestE2EUDPClientMoves|TestE2EIPVSRepaired|TestE2EBalancerIsTold'
-at() { echo "== $1 at $(cut -d' ' -f1 /proc/uptime) s"; }
-kernel_tests() {
-	at "kernel tests of $1"
-	"$1.test" -test.run TestKernel -test.parallel 1 -test.timeout 20m
+run() {
+	echo "== $1 $2 at $(cut -d' ' -f1 /proc/uptime) s"
+	"$1.test" -test.v -test.parallel 1 -test.timeout 20m -test.run "$2" -test.skip "${3:-}"
 }
-kernel_tests ingress
-kernel_tests overlay
+run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance)' 'Test/nftables|Test/by_/nftables'
+run overlay-kernel VLAN
+run agent-sandbox VLAN
 # Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
-at "clusters over IPVS"
-e2e.test -test.v -test.failfast -test.parallel 1 -test.timeout 10m -test.run "^($E2E)\$"
-e2e.test -test.v -test.timeout 5m -test.run '^TestE2EConnectionsToTasks$/stopping'
-e2e.test -test.v -test.timeout 10m -test.run '^TestE2EPolicyOnEveryWay$'
-at "limits on cgroup version 2"
-e2e.test -test.v -test.parallel 1 -test.timeout 10m -test.run '^TestE2ELimits$'
-at "lab demo over IPVS"
-swarmnet lab demo --short --balancer ipvs
-at "the end"
+run e2e '^TestE2E(NoFailedRequestWhileAllTasksAreReplaced|IPVSRepaired)$'
+echo "== the end at $(cut -d' ' -f1 /proc/uptime) s"

@@ -1,5 +1,5 @@
 // Package sequences defines the number of random sequences in the tests of a node's own networks and sandboxes. `make
-// test-long` runs 10,000: most of them test only the state, some an agent with a simulated kernel, and some a
+// test-full` runs 10,000: most of them test only the state, some an agent with a simulated kernel, and some a
 // complete agent on the real one.
 package sequences
 
