@@ -125,11 +125,14 @@ func lookup(spec shimSpec) (path string, code int, err error) {
 		}
 	}
 	path, err = exec.LookPath(name)
+	var errno syscall.Errno
 	switch {
 	case err == nil:
 		return path, 0, nil
 	case errors.Is(err, fs.ErrPermission):
 		return "", 126, fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, spec.Command[0], fs.ErrPermission)
+	case errors.As(err, &errno) && errno != syscall.ENOENT: // a directory, or a loop of links, for example
+		return "", 126, fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, spec.Command[0], errno)
 	case strings.Contains(name, "/"):
 		return "", 127, fmt.Errorf("%w: %s does not exist on this node", executor.ErrNotFound, spec.Command[0])
 	}

@@ -157,6 +157,8 @@ func TestKernelCannotStart(t *testing.T) {
 		{executor.Spec{ID: "path", Command: []string{"/no/such"}}, executor.ErrNotFound, 127},
 		{executor.Spec{ID: "empty"}, executor.ErrNotFound, 127},
 		{executor.Spec{ID: "perm", Command: []string{plain}}, executor.ErrNotExecutable, 126},
+		{executor.Spec{ID: "isdir", Command: []string{"/etc"}}, executor.ErrNotExecutable, 126},
+		{executor.Spec{ID: "notdir", Command: []string{plain + "/x"}}, executor.ErrNotExecutable, 126},
 		{executor.Spec{ID: "dir", Command: []string{"true"}, Dir: "/no/such"}, executor.ErrNotExecutable, 126},
 	} {
 		err := e.Start(t.Context(), c.spec)
