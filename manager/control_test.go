@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
@@ -165,6 +166,18 @@ func TestEvents(t *testing.T) {
 	next("create", "two")
 	make("three")
 	next("create", "three")
+}
+
+func TestEventsRefuseAFutureRevision(t *testing.T) {
+	t.Parallel()
+	req := &pb.EventsRequest{Since: 99999, Until: timestamppb.Now()}
+	stream, err := initCluster(t).admin(t).Events(t.Context(), req)
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	if status.Code(err) != codes.OutOfRange {
+		t.Errorf("got %v, want OutOfRange", err)
+	}
 }
 
 // TestCallersAreHeldToTheirKind shows that nodes may not use the admin API, and that unknown callers may only use

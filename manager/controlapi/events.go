@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
@@ -14,20 +16,22 @@ import (
 
 // Events streams changes from a revision or a time on, until the caller disconnects or the until time is reached. It
 // returns OUT_OF_RANGE if the requested changes are no longer retained, because the caller is too slow or has
-// reconnected too late.
+// reconnected too late. It also does so for a revision that the cluster has not reached.
 func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) error {
 	ctx := stream.Context()
 	if err := s.b.Linearize(ctx); err != nil {
 		return err
 	}
 	since := req.GetSince()
-	switch {
+	switch now := s.b.View().Revision(); {
+	case since > now:
+		return status.Errorf(codes.OutOfRange, "revision %d does not exist yet: the cluster is at %d", since, now)
 	case since != 0 && req.GetRemaining() > 0:
 		since-- // the last events of this revision are wanted, too
 	case since == 0 && req.GetSinceTime() != nil:
 		since = s.b.Retained()
 	case since == 0:
-		since = s.b.View().Revision()
+		since = now
 	}
 	var until time.Time
 	if req.GetUntil() != nil {
