@@ -40,7 +40,7 @@ func TestWrongUsage(t *testing.T) {
 		"cluster init --availability away":               `"away" is not a availability`,
 		"cluster init --node-down-after -1s":             "a duration above 0",
 		"cluster join --token t --token-file f n1":       "exclude each other",
-		"cluster join --token-file /dev/null n1":         "has 0 words",
+		"cluster join --token-file /dev/null n1":         "/dev/null is empty: the output of",
 		"cluster join-token --uses 0 worker":             "above 0",
 		"cluster join-token --expires -1h worker":        "above 0",
 		"cluster join-token --uses 1 --rotate worker":    "choose one",

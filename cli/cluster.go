@@ -157,8 +157,9 @@ func (a *app) clusterInitCmd() *cobra.Command {
 				r.GetNodeId(), r.GetAdvertiseAddr(), r.GetWorkerToken(), r.GetUnlockKey(),
 			})
 		}
-		fmt.Fprintf(a.stdout, "Cluster initialized: current node (%s) is now a manager.\n\nTo add a worker to this cluster, run on its host:\n\n    swarmnet cluster join --token %s %s\n\nTo add a manager, run `swarmnet cluster join-token manager` and follow what it says.\n",
-			r.GetNodeId(), r.GetWorkerToken(), r.GetAdvertiseAddr())
+		fmt.Fprintf(a.stdout, "Cluster initialized: current node (%s) is now a manager.\n\n", r.GetNodeId())
+		fmt.Fprintln(a.stdout, joinAdvice(swarmnet.RoleWorker, r.GetWorkerToken(), r.GetAdvertiseAddr()))
+		fmt.Fprintln(a.stdout, "To add a manager, run `swarmnet cluster join-token manager` and follow what it says.")
 		return a.appendUnlockKey(r.GetUnlockKey())
 	}}
 	f.add(cmd)

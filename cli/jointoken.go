@@ -14,7 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// limitedTokenLevel is the feature level of join tokens with an end or a number of uses.
+// limitedTokenLevel is the feature level of join tokens with an expiry or a number of uses.
 const limitedTokenLevel = 3
 
 type joinTokenFlags struct {
@@ -59,6 +59,13 @@ func (f joinTokenFlags) request(ctx context.Context, c pb.ControlClient, role sw
 	return r.GetToken(), note, err
 }
 
+// joinAdvice returns the text with the command that joins a node. Shells have echo built in, so the token is in the
+// arguments of no process.
+func joinAdvice(role swarmnet.Role, token, addr string) string {
+	return fmt.Sprintf("To add a %s to this cluster, run on its host:\n\n"+
+		"    echo %s | swarmnet cluster join --token-file - %s\n", role, token, addr)
+}
+
 func (a *app) joinTokenCmd() *cobra.Command {
 	var f joinTokenFlags
 	cmd := &cobra.Command{Use: "join-token worker|manager", Short: "Show, create or replace a join token",
@@ -90,13 +97,12 @@ func (a *app) joinTokenCmd() *cobra.Command {
 		if note != "" {
 			fmt.Fprint(a.stdout, note, "\n\n")
 		}
-		fmt.Fprintf(a.stdout, "To add a %s to this cluster, run on its host:\n\n", role)
-		fmt.Fprintf(a.stdout, "    swarmnet cluster join --token %s %s\n", token, addr)
+		fmt.Fprint(a.stdout, joinAdvice(role, token, addr))
 		return nil
 	}
 	cmd.Flags().BoolVar(&f.rotate, "rotate", false, "replace the token")
 	cmd.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "print only the token")
-	cmd.Flags().DurationVar(&f.expires, "expires", 0, "create a token that ends after this time")
+	cmd.Flags().DurationVar(&f.expires, "expires", 0, "create a token that expires after this time")
 	cmd.Flags().Uint32Var(&f.uses, "uses", 0, "create a token for this number of nodes")
 	cmd.AddCommand(a.joinTokenLsCmd(), a.joinTokenRmCmd())
 	return cmd
@@ -137,7 +143,7 @@ func (a *app) listJoinTokens(ctx context.Context, noTrunc bool) (rows []tokenRow
 
 func (a *app) joinTokenLsCmd() *cobra.Command {
 	return lsCmd(a, lister[tokenRow, tokenRow]{
-		short:   "List the join tokens with an end or a number of uses",
+		short:   "List the join tokens with an expiry or a number of uses",
 		long:    "List the join tokens that --expires or --uses has created, without their secrets.",
 		example: "  swarmnet cluster join-token ls",
 		columns: []column[tokenRow]{

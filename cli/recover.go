@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/backup"
 	"github.com/swarmnet/swarmnet/cli/view"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -74,7 +75,7 @@ func (a *app) showRecovered(r *pb.RecoveryResponse, format string) error {
 		fmt.Fprintf(out, "\nThese nodes were managers and are workers now: %s\nWhen they are back, run `swarmnet node promote`. For those that are lost, run `swarmnet node rm`.\n",
 			strings.Join(former, ", "))
 	}
-	fmt.Fprintf(out, "\nTo add a manager to this cluster, run on its host:\n\n    swarmnet cluster join --token %s %s\n", r.GetManagerToken(), r.GetAdvertiseAddr())
+	fmt.Fprint(out, "\n", joinAdvice(swarmnet.RoleManager, r.GetManagerToken(), r.GetAdvertiseAddr()))
 	return a.appendUnlockKey(r.GetUnlockKey())
 }
 

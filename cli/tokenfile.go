@@ -19,10 +19,13 @@ func (a *app) readToken(ctx context.Context, token, file string) (_ string, err 
 	if token, err = a.readSecret(ctx, file, "Join token"); err != nil {
 		return "", err
 	}
-	words := strings.Fields(token)
-	if len(words) != 1 {
-		return "", usagef("--token-file %s has %s: the output of `swarmnet cluster join-token -q worker` is wanted",
-			file, plural(len(words), "word"))
+	const wanted = "the output of `swarmnet cluster join-token -q worker` is wanted"
+	switch words := strings.Fields(token); len(words) {
+	case 0:
+		return "", usagef("--token-file %s is empty: %s", file, wanted)
+	case 1:
+		return words[0], nil
+	default:
+		return "", usagef("--token-file %s has %d words, and a token is one: %s", file, len(words), wanted)
 	}
-	return words[0], nil
 }

@@ -63,7 +63,7 @@ func (s site) fourCommands() {
 			words = append(words, lab.Addr(node).String(), s.addr(node))
 		}
 		out := s.must(b.Nodes()[0], strings.NewReplacer(words...).Replace(b.Text))
-		if m := regexp.MustCompile(`--token (\S+)`).FindStringSubmatch(out); m != nil {
+		if m := regexp.MustCompile(`echo (\S+) \| swarmnet cluster join`).FindStringSubmatch(out); m != nil {
 			token = m[1]
 		}
 	}
