@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"google.golang.org/grpc"
 
@@ -45,8 +47,17 @@ func (a *app) control(ctx context.Context) (pb.ControlClient, error) {
 	return pb.NewControlClient(conn), nil
 }
 
+// dialSocket is dial for the services that a daemon only offers on its socket.
+func (a *app) dialSocket(ctx context.Context) (*grpc.ClientConn, error) {
+	if !strings.HasPrefix(a.host, "unix://") {
+		return nil, fmt.Errorf("--host %s: this request is about one node, and only its daemon's socket answers it: "+
+			"run the command there, without --host and SWARMNET_HOST", a.host)
+	}
+	return a.dial(ctx)
+}
+
 func (a *app) local(ctx context.Context) (pb.LocalClient, error) {
-	conn, err := a.dial(ctx)
+	conn, err := a.dialSocket(ctx)
 	if err != nil {
 		return nil, err
 	}

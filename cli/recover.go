@@ -33,7 +33,7 @@ func (a *app) forceNewCluster(cmd *cobra.Command, listen, advertise, format stri
 			return usagef("--force-new-cluster keeps the cluster's settings: leave --%s out, and see `swarmnet cluster update`", name)
 		}
 	}
-	conn, err := a.dial(cmd.Context())
+	conn, err := a.dialSocket(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -294,7 +294,7 @@ const restoreChunk = 256 << 10 // octets
 
 // restore sends a backup to the daemon. The daemon changes nothing before it has seen the end, which it does not see if the file is damaged.
 func (a *app) restore(ctx context.Context, options *pb.RestoreOptions, image io.Reader) (*pb.RecoveryResponse, error) {
-	conn, err := a.dial(ctx)
+	conn, err := a.dialSocket(ctx)
 	if err != nil {
 		return nil, err
 	}
