@@ -155,7 +155,7 @@ func publishedText(s swarmnet.Sandbox) []string {
 
 // follows reports whether next continues a range of ports that ends with p.
 func follows(p, next swarmnet.PortSpec) bool {
-	return p.Protocol == next.Protocol && p.Mode == next.Mode && p.Published != 0 &&
+	return p.Protocol == next.Protocol && p.Mode == next.Mode && p.HostIP == next.HostIP && p.Published != 0 &&
 		int(p.Published)+1 == int(next.Published) && p.Target+1 == next.Target
 }
 

@@ -136,10 +136,13 @@ func portText(s swarmnet.Service) string {
 			published = "…"
 		}
 		text := fmt.Sprintf("%s->%s/%s", published, span(r.from.Target, r.to.Target), r.from.Protocol)
-		out[i] = "*:" + text
-		if r.from.Mode == swarmnet.PublishHost {
-			out[i] = text + " (host)"
+		if r.from.Mode == swarmnet.PublishIngress || r.from.HostIP.IsValid() {
+			text = hostText(r.from) + ":" + text
 		}
+		if r.from.Mode == swarmnet.PublishHost {
+			text += " (host)"
+		}
+		out[i] = text
 	}
 	return strings.Join(out, ", ")
 }

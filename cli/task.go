@@ -160,7 +160,7 @@ func (t taskInfo) row(noTrunc bool) taskRow {
 	var ports []string
 	for _, p := range t.Ports {
 		if p.Mode == swarmnet.PublishHost {
-			ports = append(ports, fmt.Sprintf("*:%d->%d/%s", p.Published, p.Target, p.Protocol))
+			ports = append(ports, fmt.Sprintf("%s:%d->%d/%s", hostText(p), p.Published, p.Target, p.Protocol))
 		}
 	}
 	r.Ports = strings.Join(ports, ",")
@@ -173,6 +173,17 @@ func (t taskInfo) row(noTrunc bool) taskRow {
 		}
 	}
 	return r
+}
+
+// hostText returns the address of the host at which a port is published, as it stands before ":PORT". * means all.
+func hostText(p swarmnet.PortSpec) string {
+	switch {
+	case !p.HostIP.IsValid():
+		return "*"
+	case p.HostIP.Is6():
+		return "[" + p.HostIP.String() + "]"
+	}
+	return p.HostIP.String()
 }
 
 func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, error) {
