@@ -166,8 +166,8 @@ func (a *app) adminCertRevokeCmd() *cobra.Command {
 		rows = slices.DeleteFunc(rows, func(r adminCertRow) bool { return r.Status != "valid" })
 		return slices.CompactFunc(rows, func(x, y adminCertRow) bool { return x.Name == y.Name }), err
 	}
-	cmd := &cobra.Command{Use: "revoke NAME|ID…", Short: "End certificates of users and programs",
-		Long: `End all certificates of a name, or one certificate by its id. Running commands and open dashboards
+	cmd := &cobra.Command{Use: "revoke NAME|ID…", Short: "Revoke certificates of users and programs",
+		Long: `Revoke all certificates of a name, or one certificate by its id. Running commands and open dashboards
 that use them end, too. This cannot be undone, but the name can get a new certificate.`,
 		Example:           "  swarmnet cluster admin-cert revoke alice\n  swarmnet cluster admin-cert revoke --unlisted",
 		ValidArgsFunction: completeListed(holders, func(r adminCertRow) string { return r.Name }),
@@ -194,6 +194,7 @@ that use them end, too. This cannot be undone, but the name can get a new certif
 			}
 			return a.each(args, func(ref string) error { return revoke(&pb.RevokeAdminCertsRequest{Ref: ref}) })
 		}}
-	cmd.Flags().BoolVar(&unlisted, "unlisted", false, "end all certificates from older versions, which ls does not show")
+	cmd.Flags().BoolVar(&unlisted, "unlisted", false,
+		"revoke all certificates from older versions, which ls does not show")
 	return cmd
 }

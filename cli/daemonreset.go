@@ -23,7 +23,8 @@ func (a *app) daemonResetCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "reset", Short: "Remove everything of swarmnet from this host", Args: exactly(),
 		Long: `Remove everything of swarmnet from this host: tasks and sandboxes, namespaces, interfaces, firewall
 and routing rules, and the daemon's files. Kernel settings that the daemon has changed get their
-former values. Stop the daemon first.
+former values. If containerd runs, containers and images are removed, too. Volumes stay. Stop the
+daemon first.
 
 It refuses a manager without which the cluster would have no quorum.`,
 		Example: `  swarmnet daemon reset --check

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,6 +19,46 @@ func (a *app) containerCmd() *cobra.Command {
 	return cmd
 }
 
+// imageShortcuts returns the commands of images under the names that Docker has for them without a noun.
+func (a *app) imageShortcuts() []*cobra.Command {
+	names := map[string]string{"ls": "images", "rm": "rmi", "pull": "pull", "load": "load"}
+	cmds := a.imageCmds()
+	for _, cmd := range cmds {
+		long, short := cmd.Name(), names[cmd.Name()]
+		cmd.Use, cmd.Aliases = short+strings.TrimPrefix(cmd.Use, long), nil
+		cmd.Example = strings.ReplaceAll(cmd.Example, "image "+long, short)
+	}
+	return cmds
+}
+
+// dockerHint returns advice for a command of Docker that has another name here or no equivalent, or "". word is the
+// subcommand that cmd lacks.
+func dockerHint(cmd *cobra.Command, word string) string {
+	noun := ""
+	if cmd.HasParent() {
+		noun = cmd.Name() + " "
+	}
+	switch noun + word {
+	case "build", "image build", "tag", "image tag", "push", "image push", "save", "image save":
+		return "use Docker or podman for that; `swarmnet pull` and `swarmnet load` bring an image to this node"
+	case "login", "logout":
+		return "the daemon uses the credentials of `docker login` by its own user"
+	case "create", "container create":
+		return "`swarmnet run` creates and starts a sandbox; networks and services have their own `create`"
+	case "cp", "container cp":
+		return "use `swarmnet exec -i` with cat or tar, or a mount; a sandbox without an image sees this host's files"
+	case "pause", "container pause":
+		return "use `swarmnet kill -s STOP`"
+	case "unpause", "container unpause":
+		return "use `swarmnet kill -s CONT`"
+	case "volume create":
+		return "the first container that mounts a volume creates it"
+	case "stack":
+		return "there are no stacks: see `swarmnet service create`"
+	}
+	return ""
+}
+
 func (a *app) systemCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "system", Short: "Show and clean up this node",
 		Long: `Show and clean up this node, like docker system. "info" and "events" also work without the noun.`})
@@ -30,7 +72,7 @@ func (a *app) systemPruneCmd() *cobra.Command {
 		Long: `Remove all stopped sandboxes of this node, and then all networks that are not in use. On a manager,
 these include the cluster's. "swarmnet prune" and "swarmnet network prune" do one of the two, with filters.
 
-Like docker system prune.`,
+Like docker system prune, but images stay.`,
 		Example: "  swarmnet system prune --force",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !force {

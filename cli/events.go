@@ -135,7 +135,7 @@ func (a *app) eventsCmd() *cobra.Command {
 		})
 	}}
 	cmd.Flags().StringVar(&since, "since", "", "also show past events, from a time, a duration ago (10m) or a revision")
-	cmd.Flags().StringVar(&until, "until", "", "end at a time (2006-01-02T15:04:05Z) or with the events until a duration ago (0s: now)")
+	cmd.Flags().StringVar(&until, "until", "", "end at a time (2006-01-02T15:04:05Z) or a duration ago (0s: now)")
 	cmd.Flags().StringVar(&format, "format", "", "json or a Go template")
 	cmd.Flags().StringArrayVarP(&filters, "filter", "f", nil, "KEY=VALUE: scope, type, action (or event), actor, id, name, or a type's name or id; repeatable")
 	a.mustCompleteFlag(cmd, "filter", completeFilter(sortedKeys(known), values))

@@ -24,12 +24,12 @@ func (a *app) execCmd() *cobra.Command {
 		env []string
 	)
 	cmd := &cobra.Command{Use: "exec [FLAGS] NAME [--] COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Run a command in a sandbox of this node", Args: atLeast("NAME", "COMMAND"),
-		Long: `Run a command in a sandbox of this node, or in a service's task, with the sandbox's network,
-resolver and hosts file. The exit status is that of the command, or 125 if swarmnet itself fails,
-126 if the command cannot be run, and 127 if it is not found.
+		Long: `Run a command in a sandbox of this node, or in a service's task on this node. It has the network and
+the files of that sandbox: in a container, those of the image. The exit status is that of the command,
+or 125 if swarmnet itself fails, 126 if the command cannot be run, and 127 if it is not found.
 
 Like docker exec, with these differences:
-  - The command is a program on this host.
+  - If the sandbox has no image, the command is a program on this host.
   - SIGINT, SIGTERM, SIGHUP and SIGQUIT are passed on to it.
   - There is no --detach, no --env-file and no --privileged.`,
 		Example: "  swarmnet exec -it db -- sh\n  swarmnet exec db cat /etc/hosts",

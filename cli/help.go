@@ -11,11 +11,12 @@ import (
 type helpText struct{ long, example string }
 
 var helpTexts = map[string]helpText{
-	"swarmnet": {long: `A network control plane for clusters of hosts.
+	"swarmnet": {long: `Run containers and programs on a cluster of hosts, and connect them by networks.
 
-Commands for sandboxes stand alone, like docker's for containers (run, ps, exec, …). Commands for
-networks, services, nodes and the cluster begin with that noun. To try swarmnet, "swarmnet lab up"
-starts a whole cluster on this machine. Docker's nouns "container" and "swarm" work, too.`},
+A sandbox is a container, or a program of the host with a network of its own. Commands for sandboxes
+stand alone, like docker's for containers (run, ps, exec, …). Commands for networks, services, nodes
+and the cluster begin with that noun. Docker's nouns "container" and "swarm" work, too. To try
+swarmnet, "swarmnet lab up" starts a whole cluster on this machine.`},
 
 	"network": {long: `Manage networks. Bridge, macvlan and cni networks belong to this node, overlay networks to its
 cluster.`},
@@ -70,7 +71,7 @@ of one manager is enough. The default port is 4747. On a terminal, --token-file 
 
 Like docker swarm join, which takes only one address.`,
 		example: `  swarmnet cluster join --token-file worker.token 192.0.2.1
-  swarmnet cluster join --token TOKEN 192.0.2.1:4747`,
+  swarmnet cluster join --token-file - 192.0.2.1:4747 <worker.token`,
 	},
 	"cluster leave": {
 		long: `Take this node out of its cluster. The cluster's tasks and networks are removed from the node. Its
@@ -85,7 +86,8 @@ Like docker swarm leave.`,
 is inactive. If the cluster's feature level is below the highest one of this version, the leader names
 the managers that hold it back.
 
-Like the Swarm section of docker info.`,
+Like the Swarm section of docker info. It needs the daemon's socket: with --host HOST:PORT, use
+"swarmnet node ls".`,
 		example: `  swarmnet cluster info
   swarmnet cluster info --format '{{.State}} {{.Role}}'`,
 	},
@@ -93,10 +95,10 @@ Like the Swarm section of docker info.`,
 		long: `Show the command that joins a worker or a manager. With --rotate, replace the token first: the old
 one becomes invalid.
 
-With --expires or --uses, create a further token that ends by itself. It is shown only once, and
+With --expires or --uses, create a further token that expires by itself. It is shown only once, and
 --rotate does not affect it.
 
-Like docker swarm join-token, whose tokens do not end.`,
+Like docker swarm join-token, whose tokens do not expire.`,
 		example: `  swarmnet cluster join-token worker
   swarmnet cluster join-token -q --expires 1h --uses 3 worker
   swarmnet cluster join-token -q --rotate manager`,
@@ -126,9 +128,9 @@ Docker has no such command.`,
 	},
 
 	"node": {long: `Manage the nodes of the cluster. NODE is an id, the beginning of an id, a hostname, or "self" for
-the node that answers the command.`},
+this node. "self" does not work with --host HOST:PORT.`},
 	"node ls": {
-		long: `List the nodes. * marks the node that answers the command.
+		long: `List the nodes. * marks this node.
 
 Like docker node ls. The name filter matches the beginning of a name.`,
 		example: `  swarmnet node ls --filter role=manager
@@ -180,7 +182,8 @@ Like docker node rm.`,
 	"service": {long: `Manage services. The cluster keeps the tasks of a service running. Clients reach them by one name,
 and connections are balanced over the tasks.`},
 	"service create": {
-		long: `Create a service whose tasks run an image or COMMAND, a program on the nodes, and wait until they run.
+		long: `Create a service, and wait until its tasks run. With --image they are containers. Without it, COMMAND
+is a program that must exist on the nodes.
 
 While it waits, the command shows how many tasks run, and the errors of the others. On a terminal it
 waits until all run. Ctrl-C ends only the waiting: the service converges in the background. If the
@@ -213,7 +216,7 @@ Like docker service create, with these differences:
 	"service ls": {
 		long: `List services, with the number of their running tasks.
 
-Like docker service ls, with the image within COMMAND. For an external service, REPLICAS is the
+Like docker service ls, but COMMAND begins with the image. For an external service, REPLICAS is the
 number of running sandboxes that have joined it.`,
 		example: `  swarmnet service ls --filter mode=global
   swarmnet service ls --format '{{.Name}} {{.Replicas}}'`,
@@ -259,7 +262,7 @@ Like docker service update, with these differences:
 	},
 	"service rollback": {
 		long: `Restore the spec that a service had before its last change, including networks and ports, and wait
-until its tasks have been updated.
+until its tasks have been updated. Only one earlier spec is kept, so a second rollback is refused.
 
 Like docker service rollback.`,
 		example: `  swarmnet service rollback web`,
@@ -301,15 +304,15 @@ Like docker service logs.`,
 
 	"events": {
 		long: `Print a line for each change on this node and in its cluster, until interrupted or until the time of
---until. SCOPE is node or cluster. A user's change ends with the old and new values of the settings,
-and with the user's address or account.
+--until. The word after the time is the scope: node or cluster. If a user made the change, the line
+ends with the old and new values of the settings, and with the user's address or account.
 
---since and --until take one of these:
-  - a time (2006-01-02T15:04:05Z), or seconds since 1970
-  - a duration before now (10m)
-  - a revision of the cluster, a number below 1000000000. With it a stream continues exactly where
-    an earlier one ended. If the managers no longer keep that revision, it is refused.
-Since a time or duration, the events that are still kept are shown.
+--since and --until take a time (2006-01-02T15:04:05Z), seconds since 1970, or a duration before now
+(10m). Past events are shown as far as they are still kept.
+
+--since also takes a revision of the cluster, a number below 1000000000. The cluster's events then
+continue exactly where an earlier stream ended. A revision that is no longer kept, or does not exist
+yet, is refused.
 
 Like docker events, but with swarmnet's own types. A worker shows only its own events.`,
 		example: `  swarmnet events --filter type=service --filter action=update
@@ -388,7 +391,7 @@ fsynced are lost.`,
 	"lab stop":  {long: `Stop only the daemon of a node. Its workloads keep running.`, example: `  swarmnet lab stop n2`},
 	"lab start": {long: `Boot a node that is off, or start its daemon.`, example: `  swarmnet lab start n2`},
 	"lab narrow": {
-		long: `Drop all packets larger than OCTETS on a node's underlay link, in both directions and without an
+		long: `Drop all packets larger than BYTES on a node's underlay link, in both directions and without an
 ICMP error. 1500 restores the link, and so does a reboot of the node.`,
 		example: `  swarmnet lab narrow n2 1300`,
 	},

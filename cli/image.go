@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,12 +18,16 @@ import (
 
 func (a *app) imageCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "image", Short: "Manage the images of this node",
-		Long: `Manage the images of this node. They are kept by containerd, in its namespace "swarmnet", and apart
-from Docker's.`,
+		Long: `Manage the images of this node. containerd keeps them in its namespace "swarmnet", apart from
+Docker's. As in Docker, "images", "pull", "load" and "rmi" work without the noun.`,
 		Example: "  swarmnet image ls\n  docker save shop:1 | swarmnet image load",
 	})
-	cmd.AddCommand(a.imageLsCmd(), a.imagePullCmd(), a.imageLoadCmd(), a.imageRmCmd())
+	cmd.AddCommand(a.imageCmds()...)
 	return cmd
+}
+
+func (a *app) imageCmds() []*cobra.Command {
+	return []*cobra.Command{a.imageLsCmd(), a.imagePullCmd(), a.imageLoadCmd(), a.imageRmCmd()}
 }
 
 func (a *app) images(ctx context.Context) (pb.ImagesClient, error) {
@@ -65,11 +70,12 @@ func completeListed[T any](list func(context.Context, bool) ([]T, error), name f
 
 func (a *app) imageLsCmd() *cobra.Command {
 	type row struct{ Repository, Tag, ID, Digest, CreatedSince, Size string }
-	return lsCmd(a, lister[*pb.Image, row]{
+	cmd := lsCmd(a, lister[*pb.Image, row]{
 		short: "List the images of this node",
 		long: `List the images of this node. The id is the beginning of the digest, and SIZE that of the download.
-An image stays when its tag moves on, because a service may return to it.`,
-		example: "  swarmnet image ls\n  swarmnet image ls -q --filter dangling=true",
+An image stays when its tag moves on, because a service may return to it. NAME selects a repository,
+or one tag of it, and may contain the wildcards * and ?.`,
+		example: "  swarmnet image ls\n  swarmnet image ls 'shop*'\n  swarmnet image ls -q --filter dangling=true",
 		columns: []column[row]{
 			{"REPOSITORY", "Repository"}, {"TAG", "Tag"}, {"IMAGE ID", "ID"},
 			{"CREATED", "CreatedSince"}, {"SIZE", "Size"},
@@ -87,10 +93,26 @@ An image stays when its tag moves on, because a service may return to it.`,
 		},
 		filters: map[string]filterFunc[*pb.Image]{
 			"dangling":  func(m *pb.Image, v string) bool { return (m.GetTag() == "") == (v == "true") },
-			"reference": func(m *pb.Image, v string) bool { return v == m.GetRepository() || v == imageName(m) },
+			"reference": imageMatches,
 		},
 		values: map[string][]string{"dangling": {"true", "false"}},
 	})
+	cmd.Use, cmd.Args, cmd.ValidArgsFunction = "ls [NAME]", atMost("NAME"), completeListed(a.listImages, imageName)
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return cmd.Flags().Set("filter", "reference="+args[0])
+	}
+	cmd.Flags().BoolP("all", "a", false, "accepted as in Docker; all images are listed anyway")
+	return cmd
+}
+
+// imageMatches reports whether a shell pattern matches the repository of an image, or its whole name.
+func imageMatches(m *pb.Image, pattern string) bool {
+	repository, _ := path.Match(pattern, m.GetRepository()) // a malformed pattern matches nothing
+	name, _ := path.Match(pattern, imageName(m))
+	return repository || name || pattern == m.GetRepository() || pattern == imageName(m) // IPv6 hosts have brackets
 }
 
 func (a *app) imagePullCmd() *cobra.Command {
@@ -168,6 +190,7 @@ with gzip. For a service, load the same archive on each node that may run it.`,
 			return a.load(cmd.Context(), f)
 		}}
 	cmd.Flags().StringVarP(&input, "input", "i", "", "`file` to read instead of standard input")
+	cmd.Flags().BoolP("quiet", "q", false, "accepted as in Docker; no progress is shown anyway")
 	a.mustCompleteFlag(cmd, "input", completeCommand)
 	return cmd
 }

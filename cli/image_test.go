@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -17,6 +19,23 @@ type fakeImages struct{ pb.UnimplementedImagesServer }
 func (fakeImages) ListImages(context.Context, *pb.ListImagesRequest) (*pb.ImageList, error) {
 	shop := &pb.Image{Repository: "shop", Tag: "1", Digest: "sha256:" + strings.Repeat("0f", 32)}
 	return &pb.ImageList{Images: []*pb.Image{shop}}, nil
+}
+
+func (fakeImages) PullImage(r *pb.ImageRequest, stream pb.Images_PullImageServer) error {
+	return status.Errorf(codes.NotFound, "the fake cannot pull %s", r.GetImage())
+}
+
+func (fakeImages) RemoveImage(_ context.Context, r *pb.RemoveImageRequest) (*pb.RemoveImageResponse, error) {
+	return nil, status.Errorf(codes.NotFound, "the fake cannot remove %s, force=%v", r.GetRef(), r.GetForce())
+}
+
+func (fakeImages) LoadImages(stream pb.Images_LoadImagesServer) error {
+	r, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	named := &pb.Image{Repository: strings.TrimSpace(string(r.GetData())), Tag: "1"}
+	return stream.SendAndClose(&pb.ImageList{Images: []*pb.Image{named}})
 }
 
 func (fakeImages) ListVolumes(context.Context, *pb.ListVolumesRequest) (*pb.ListVolumesResponse, error) {

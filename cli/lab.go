@@ -59,7 +59,8 @@ func (a *app) labCmd() *cobra.Command {
 
 func (a *app) labNarrowCmd(name *string) *cobra.Command {
 	nodes := completeLabNodes(name)
-	return &cobra.Command{Use: "narrow NODE OCTETS", Short: "Drop packets above a size on a node's underlay link", Args: exactly("NODE", "OCTETS"),
+	return &cobra.Command{Use: "narrow NODE BYTES", Short: "Drop packets above a size on a node's underlay link",
+		Args: exactly("NODE", "BYTES"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
 				return []string{"1300", "1500"}, cobra.ShellCompDirectiveNoFileComp
@@ -69,7 +70,7 @@ func (a *app) labNarrowCmd(name *string) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			octets, err := strconv.Atoi(args[1])
 			if err != nil {
-				return usagef("%q is not a number of octets", args[1])
+				return usagef("%q is not a number of bytes", args[1])
 			}
 			l, err := lab.Open(*name)
 			if err != nil {

@@ -71,6 +71,7 @@ func (a *app) root() *cobra.Command {
 	root.PersistentFlags().StringVarP(&a.host, "host", "H", defaultHost, "daemon to connect to: unix:///PATH, or HOST:PORT of managers, separated by commas (SWARMNET_HOST)")
 	root.PersistentFlags().StringVar(&a.certPath, "cert-path", os.Getenv("SWARMNET_CERT_PATH"), "directory with the admin certificate for --host HOST:PORT (SWARMNET_CERT_PATH)")
 	root.AddCommand(a.sandboxCmds()...)
+	root.AddCommand(a.imageShortcuts()...)
 	root.AddCommand(a.inspectAnyCmd(""), a.clusterInfoCmd(), a.containerCmd(), a.systemCmd(), a.imageCmd(), a.volumeCmd())
 	root.AddCommand(a.clusterCmd(), a.nodeCmd(), a.networkCmd(), a.serviceCmd(), a.eventsCmd(), a.versionCmd(), a.doctorCmd(), a.diffCmd(), a.traceCmd(),
 		a.daemonCmd(), a.dashboardCmd(), a.whoamiCmd(), a.probeCmd(), a.labCmd())
@@ -88,12 +89,13 @@ func (a *app) sandboxCmds() []*cobra.Command {
 // is an error.
 func group(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
+	cmd.Flags().SetInterspersed(false) // the flags after an unknown subcommand are not the fault
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
 		hint := ""
-		if elsewhere, ok := dockerWords[args[0]]; ok && (!cmd.HasParent() || cmd.Name() == "container") {
+		if elsewhere := dockerHint(cmd, args[0]); elsewhere != "" {
 			hint = ": " + elsewhere
 		} else if s := cmd.SuggestionsFor(args[0]); len(s) > 0 {
 			slices.SortStableFunc(s, func(a, b string) int { return editDistance(args[0], a) - editDistance(args[0], b) })
@@ -106,20 +108,6 @@ func group(cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.SuggestionsMinimumDistance = 2
 	return cmd
-}
-
-// dockerWords has hints for docker commands that have another name here, or no equivalent.
-var dockerWords = map[string]string{
-	"create":  "sandboxes are made and started by `swarmnet run`; networks and services by `swarmnet network create` and `swarmnet service create`",
-	"image":   "there are no images: a sandbox runs a program of this host",
-	"images":  "there are no images: a sandbox runs a program of this host",
-	"pull":    "there are no images: a sandbox runs a program of this host",
-	"build":   "there are no images: a sandbox runs a program of this host",
-	"volume":  "there are no volumes: a sandbox sees the files of this host",
-	"cp":      "a sandbox sees the files of this host: use cp",
-	"pause":   "use `swarmnet kill -s STOP`",
-	"unpause": "use `swarmnet kill -s CONT`",
-	"stack":   "there are no stacks: see `swarmnet service create`",
 }
 
 func prefixed(name, prefix string) int {

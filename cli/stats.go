@@ -31,7 +31,7 @@ func (a *app) statsCmd() *cobra.Command {
 		long: `Show the processor time, memory and traffic of the running sandboxes and tasks on this node. 100% is
 one processor. NET I/O has the bytes received and sent.
 
-Like docker stats, but the table is only renewed on a terminal, and there is no BLOCK I/O.`,
+Like docker stats, but the table is only refreshed on a terminal, and there is no BLOCK I/O.`,
 		example: "  swarmnet stats\n  swarmnet stats --no-stream --format json db",
 		columns: []column[statsRow]{
 			{"SANDBOX ID", "ID"}, {"NAME", "Name"}, {"CPU %", "CPUPerc"}, {"MEM USAGE / LIMIT", "MemUsage"},

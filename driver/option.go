@@ -33,7 +33,7 @@ type Option struct {
 
 var (
 	truth = []string{"true", "false"}
-	mtu   = Option{Name: swarmnet.OptionMTU, Docker: "com.docker.network.driver.mtu", Help: "MTU in octets, to lower it"}
+	mtu   = Option{Name: swarmnet.OptionMTU, Docker: "com.docker.network.driver.mtu", Help: "MTU in bytes, to lower it"}
 )
 
 // Normalise returns the options with their short names. It returns an error if the driver does not support an option.

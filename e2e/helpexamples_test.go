@@ -101,7 +101,7 @@ var (
 	// changesWorld matches the commands after which exampleWorld must run again.
 	changesWorld = regexp.MustCompile(`(connect|create|kill|prune|rename|rm|run|stop)$`)
 	// imageExample matches the examples that need containerd.
-	imageExample = regexp.MustCompile(`--image |swarmnet (image|volume) `)
+	imageExample = regexp.MustCompile(`--image |swarmnet (images?|pull|load|rmi|volume)\b`)
 	// membersExample matches the examples that change the members of the cluster.
 	membersExample = regexp.MustCompile(`^(cluster (init|join|leave|restore|unlock)|node (promote|demote|rm))$|^daemon`)
 )
@@ -212,7 +212,7 @@ func TestContainersOfHelpExamples(t *testing.T) {
 		whoamiArchive(t), registryPassword, public, whoamiImage))
 	shop := imageArchive(t, "docker.io/library/shop:1", appOf(t, "one"))
 	c.bash("n1", "gzip <"+shop+" >"+dir+"/shop.tar.gz")
-	named := regexp.MustCompile(`(--image|image pull) \S+`)
+	named := regexp.MustCompile(`(--image|pull) \S+`)
 	for _, p := range helpPages(t) {
 		for _, line := range p.examples {
 			if imageExample.MatchString(line) {
@@ -233,7 +233,7 @@ func membersExampleOnOwnLab(t *testing.T, line string) {
 		c, node = hosts(t, 2), "n2"
 		c.must("n1", "cluster", "init")
 		token := c.bash("n1", "swarmnet cluster join-token -q worker")
-		line = "echo " + token + " >worker.token; " + strings.Replace(line, "TOKEN", token, 1)
+		line = "echo " + token + " >worker.token; " + line
 	case strings.HasSuffix(line, " leave"):
 		c, node = managerWithWorkers(t, 1), "n2"
 	case strings.Contains(line, " unlock "):
