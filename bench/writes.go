@@ -19,8 +19,9 @@ const (
 	etcdBinary  = ".cache/etcd/etcd" // made by make bench
 )
 
-// smallWrites compares small durable writes by the control API with those to as many members of etcd on the same nodes. Both speak TLS to their clients
-// and among themselves. The two are measured in turns, and each round reverses the order.
+// smallWrites compares small durable writes by the control API with those to as many members of etcd on the same nodes.
+// Both speak TLS to their clients and among themselves. The two are measured in turns, and each round reverses the
+// order. The goal for one client is a latency below etcd's.
 func smallWrites(ctx context.Context, l *lab, out io.Writer) error {
 	dir, err := os.MkdirTemp("", "bench-writes")
 	if err != nil {
@@ -68,8 +69,13 @@ func smallWrites(ctx context.Context, l *lab, out io.Writer) error {
 			}
 		}
 		fmt.Fprintf(out, "%d clients\n", clients)
+		goal := ""
+		if clients == 1 {
+			goal = " (goal: below 1)"
+		}
 		table(out,
-			row{"writes against etcd's", "x", ratios(rate[0], rate[1])}, row{"latency (median) against etcd's", "x", ratios(latency[0], latency[1])},
+			row{"writes against etcd's", "x", ratios(rate[0], rate[1])},
+			row{"latency (median) against etcd's" + goal, "x", ratios(latency[0], latency[1])},
 			row{"CPU of the members for a write, against etcd's", "x", ratios(cpu[0], cpu[1])},
 			row{"writes", "/s", rate[0]}, row{"latency (median)", "ms", latency[0]}, row{"CPU of the members for a write", "us", cpu[0]})
 	}
