@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -132,14 +133,16 @@ func settings(t *testing.T, text string) error {
 	return f.load((&app{}).daemonCmd().Flags())
 }
 
-// TestManualLinks checks that the files exist to which the project's pages link.
+// TestManualLinks checks that the files and headings exist to which the project's pages link.
 func TestManualLinks(t *testing.T) {
 	pages, err := manual.Pages("..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
-	for _, page := range append(pages, "../ARCHITECTURE.md", "../CONTRIBUTING.md") {
+	pages = append(pages, "../ARCHITECTURE.md", "../CONTRIBUTING.md", "../e2e/README.md", "../bench/RESULTS.md",
+		"../manager/raftnode/DESIGN.md")
+	link := regexp.MustCompile(`\]\(([^)#]*)#?([^)]*)\)`)
+	for _, page := range pages {
 		_, text, err := manual.Read(page)
 		if err != nil {
 			t.Fatal(err)
@@ -148,9 +151,25 @@ func TestManualLinks(t *testing.T) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
-			if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
+			target := filepath.Join(filepath.Dir(page), cmp.Or(m[1], filepath.Base(page)))
+			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s links to %s: %v", page, m[1], err)
+			} else if m[2] != "" && !slices.Contains(anchors(t, target), m[2]) {
+				t.Errorf("%s links to %s#%s: there is no such heading", page, m[1], m[2])
 			}
 		}
 	}
+}
+
+// anchors returns the names by which links refer to the headings of a page.
+func anchors(t *testing.T, page string) (names []string) {
+	_, text, err := manual.Read(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	punctuation := regexp.MustCompile(`[^\w -]`)
+	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(text, -1) {
+		names = append(names, strings.ReplaceAll(strings.ToLower(punctuation.ReplaceAllString(m[1], "")), " ", "-"))
+	}
+	return names
 }

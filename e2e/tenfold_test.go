@@ -43,7 +43,7 @@ func cappedHost(t *testing.T, limits swarmnet.Limits) (cluster, cgroup.Group) {
 	return c, group
 }
 
-// TestE2ETenfold is described in docs/limits.md.
+// TestE2ETenfold is described in README.md.
 func TestE2ETenfold(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: make test-long runs it")

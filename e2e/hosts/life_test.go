@@ -43,9 +43,9 @@ func TestLifeOfHosts(t *testing.T) {
 	}
 }
 
-// operations returns the code blocks of docs/operations.md. The first installs the package.
+// operations returns the code blocks of docs/install.md. The first installs the package.
 func operations(t *testing.T) []manual.Block {
-	blocks, _, err := manual.Read("../../docs/operations.md")
+	blocks, _, err := manual.Read("../../docs/install.md")
 	check(t, err)
 	return blocks
 }
