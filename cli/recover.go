@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/backup"
 	"github.com/swarmnet/swarmnet/cli/view"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -32,7 +33,7 @@ func (a *app) forceNewCluster(cmd *cobra.Command, listen, advertise, format stri
 			return usagef("--force-new-cluster keeps the cluster's settings: leave --%s out, and see `swarmnet cluster update`", name)
 		}
 	}
-	conn, err := a.dial(cmd.Context())
+	conn, err := a.dialSocket(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func (a *app) showRecovered(r *pb.RecoveryResponse, format string) error {
 		fmt.Fprintf(out, "\nThese nodes were managers and are workers now: %s\nWhen they are back, run `swarmnet node promote`. For those that are lost, run `swarmnet node rm`.\n",
 			strings.Join(former, ", "))
 	}
-	fmt.Fprintf(out, "\nTo add a manager to this cluster, run on its host:\n\n    swarmnet cluster join --token %s %s\n", r.GetManagerToken(), r.GetAdvertiseAddr())
+	fmt.Fprint(out, "\n", joinAdvice(swarmnet.RoleManager, r.GetManagerToken(), r.GetAdvertiseAddr()))
 	return a.appendUnlockKey(r.GetUnlockKey())
 }
 
@@ -293,7 +294,7 @@ const restoreChunk = 256 << 10 // octets
 
 // restore sends a backup to the daemon. The daemon changes nothing before it has seen the end, which it does not see if the file is damaged.
 func (a *app) restore(ctx context.Context, options *pb.RestoreOptions, image io.Reader) (*pb.RecoveryResponse, error) {
-	conn, err := a.dial(ctx)
+	conn, err := a.dialSocket(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -43,9 +43,9 @@ func TestLifeOfHosts(t *testing.T) {
 	}
 }
 
-// operations returns the code blocks of docs/operations.md. The first installs the package.
+// operations returns the code blocks of docs/install.md. The first installs the package.
 func operations(t *testing.T) []manual.Block {
-	blocks, _, err := manual.Read("../../docs/operations.md")
+	blocks, _, err := manual.Read("../../docs/install.md")
 	check(t, err)
 	return blocks
 }
@@ -63,7 +63,7 @@ func (s site) fourCommands() {
 			words = append(words, lab.Addr(node).String(), s.addr(node))
 		}
 		out := s.must(b.Nodes()[0], strings.NewReplacer(words...).Replace(b.Text))
-		if m := regexp.MustCompile(`--token (\S+)`).FindStringSubmatch(out); m != nil {
+		if m := regexp.MustCompile(`echo (\S+) \| swarmnet cluster join`).FindStringSubmatch(out); m != nil {
 			token = m[1]
 		}
 	}
