@@ -4,8 +4,9 @@ remove) : >"$data.removed" ;; # the next installation is no upgrade
 purge)
   rm -f "$data.removed"
   if [ -d "$data" ]; then
-    find "$data/" -xdev -mindepth 1 -delete
-    rmdir "$data" 2>/dev/null || true # it may be a mount point
+    (cd "$data" && find . -xdev -mindepth 1 ! -path ./volumes ! -path './volumes/*' -delete)
+    rmdir "$data/volumes" 2>/dev/null || [ ! -e "$data/volumes" ] || echo "swarmnet: the volumes in $data/volumes stay" >&2
+    rmdir "$data" 2>/dev/null || true # it may have volumes, or be a mount point
   fi
   ;;
 0) ;;
