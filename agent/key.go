@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // gossipKey reads the key that signs this node's gossip rows, or creates it. Other nodes get its public key from the
@@ -22,11 +24,7 @@ func gossipKey(path string) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	tmp := path + ".tmp"
-	if err := os.WriteFile(tmp, key.Seed(), 0o600); err != nil {
-		return nil, fmt.Errorf("gossip key: %w", err)
-	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err := atomicfile.Write(path, key.Seed(), 0o600, atomicfile.NoSync); err != nil {
 		return nil, fmt.Errorf("gossip key: %w", err)
 	}
 	return key, nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -110,23 +110,7 @@ func (k *tunnelKeys) save(s storedKeys) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(k.path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(b)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), k.path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(k.path))
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+	if err := atomicfile.Write(k.path, b, 0o600, atomicfile.SyncAndDir); err != nil {
 		return err
 	}
 	k.stored, k.public = s, wgtypes.Key(s.Newest).PublicKey()

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -58,23 +59,20 @@ func (a *app) beginRotation(ctx context.Context, root rootFlags) (endStage uint3
 	if err := checkClusterLevel(ctx, pb.NewControlClient(conn), swarmnet.RootRotationLevel); err != nil {
 		return 0, err
 	}
-	var tmp string
-	if !strings.HasPrefix(a.host, "unix://") {
-		if tmp, err = os.MkdirTemp(a.certPath, ".new"); err != nil {
+	remote := !strings.HasPrefix(a.host, "unix://")
+	if remote {
+		probe, err := os.MkdirTemp(a.certPath, ".new")
+		if err != nil {
 			return 0, fmt.Errorf("a rotation replaces your admin certificate, so --cert-path must be writable: %w", err)
 		}
-		defer os.RemoveAll(tmp)
+		defer os.Remove(probe)
 	}
 	r, err := pb.NewCAClient(conn).RotateRoot(ctx, &pb.RotateRootRequest{CaCert: root.cert, CaKey: root.key})
-	if err != nil || tmp == "" {
+	if err != nil || !remote {
 		return r.GetEndStage(), err
 	}
 	for name, b := range map[string][]byte{"cert.pem": r.GetAdminCert(), "ca.pem": r.GetRoot()} {
-		err := os.WriteFile(filepath.Join(tmp, name), b, 0o600)
-		if err == nil {
-			err = os.Rename(filepath.Join(tmp, name), filepath.Join(a.certPath, name))
-		}
-		if err != nil {
+		if err := atomicfile.Write(filepath.Join(a.certPath, name), b, 0o600, atomicfile.NoSync); err != nil {
 			return 0, fmt.Errorf("the rotation has begun, but your admin certificate cannot be replaced (%w): "+
 				"make a new one on a manager", err)
 		}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/cli/backup"
 	"github.com/swarmnet/swarmnet/cli/view"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -189,45 +189,18 @@ func (a *app) backup(ctx context.Context, w io.Writer, passphrase string) error 
 
 // writeNew makes a file that only its owner can read, and that has its name when it is whole and on the disk.
 func writeNew(name string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
-	if err != nil {
-		var path *fs.PathError
-		if errors.As(err, &path) {
-			err = path.Err
+	err := atomicfile.Stream(name, atomicfile.SyncAndDir, func(f io.Writer) error {
+		w := bufio.NewWriter(f)
+		if err := write(w); err != nil {
+			return err
 		}
-		return fmt.Errorf("cannot write %s: %w", name, err)
-	}
-	defer os.Remove(f.Name()) //nolint:errcheck // it has its name by then, or is not wanted
-	w := bufio.NewWriter(f)
-	if err = write(w); err == nil {
-		err = w.Flush()
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err == nil {
-		err = syncDir(filepath.Dir(name))
-	}
+		return w.Flush()
+	})
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return fmt.Errorf("cannot write %s: %w", name, path.Err)
 	}
 	return err
-}
-
-func syncDir(name string) error {
-	d, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 func (a *app) clusterRestoreCmd() *cobra.Command {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // ResetOptions are the choices of Reset.
@@ -163,7 +164,7 @@ func (r *ResetResult) clearDir(dir string, names []string) error {
 	for _, name := range names {
 		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 			rest, ours := strings.CutPrefix(e.Name(), name)
-			ours = ours && (rest == "" || rest == ".tmp" || strings.HasPrefix(rest, ".old-"))
+			ours = ours && (rest == "" || rest == atomicfile.Suffix || strings.HasPrefix(rest, ".old-"))
 			if ours && err == nil {
 				err = os.RemoveAll(filepath.Join(dir, e.Name()))
 			}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/sealed"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -39,11 +40,7 @@ func save(path string, key sealed.Key, set swarmnet.AssignmentSet) error {
 	if err != nil {
 		return err
 	}
-	tmp := path + ".tmp"
-	if err := os.WriteFile(tmp, pack(body, key, set.Cluster), 0o600); err != nil { // the set contains keys
-		return err
-	}
-	return os.Rename(tmp, path)
+	return atomicfile.Write(path, pack(body, key, set.Cluster), 0o600, atomicfile.NoSync) // the set contains keys
 }
 
 // fsync syncs the saved file to disk, so that it survives a power failure.

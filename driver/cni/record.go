@@ -11,6 +11,7 @@ import (
 	"github.com/containernetworking/cni/libcni"
 
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // record describes an attachment. It is written before ADD and removed after DEL. So even after a crash, DEL is
@@ -27,34 +28,20 @@ func (d *Driver) file(sandbox, ifname string) string {
 	return filepath.Join(d.dir(sandbox), ifname+".json")
 }
 
-// write writes a record atomically.
+// write writes a record atomically and fsyncs it. Plugins store allocated addresses on disk, and these must be released
+// after a power failure, too.
 func (d *Driver) write(r record) error {
 	b, err := json.Marshal(r)
 	if err == nil {
 		err = os.MkdirAll(d.dir(r.Sandbox), 0o700)
 	}
-	path := d.file(r.Sandbox, r.Interface)
 	if err == nil {
-		err = writeSynced(path+".new", b)
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
+		err = atomicfile.Write(d.file(r.Sandbox, r.Interface), b, 0o600, atomicfile.SyncFile)
 	}
 	if err != nil {
 		return fmt.Errorf("the attachment of %s cannot be noted: %w", r.Interface, err)
 	}
 	return nil
-}
-
-// writeSynced writes a file and fsyncs it. Plugins store allocated addresses on disk, and these must be released
-// after a power failure, too.
-func writeSynced(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // read returns the record of an interface. It returns false if there is none.

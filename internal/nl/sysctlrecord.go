@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // SysctlChange is a setting that was changed from Was to Set.
@@ -63,10 +65,7 @@ func (c *Conn) recordSysctl(key, value string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(c.record+".tmp", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(c.record+".tmp", c.record)
+	return atomicfile.Write(c.record, b, 0o600, atomicfile.NoSync)
 }
 
 // overwrittenBy returns the settings that the kernel sets when forwarding is turned on (inet_forward_change,

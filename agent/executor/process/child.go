@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // shimSpec is the content of spec.json, the input of the shim.
@@ -101,7 +102,7 @@ func (s *shim) copyOutput(f standard) *copying {
 // running records that the workload has started. The caller holds the lock.
 func (s *shim) running(pid int) {
 	s.rec.Phase, s.rec.StartedAt, s.rec.PID = executor.Running, time.Now(), pid
-	if err := s.save(false); err != nil {
+	if err := s.save(atomicfile.NoSync); err != nil {
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
 	s.tell()
@@ -225,7 +226,7 @@ func (s *shim) stop(sig syscall.Signal, grace time.Duration) {
 		s.kill = time.AfterFunc(grace, s.killMain)
 		s.killAt = time.Now().Add(grace)
 		if s.rec.Phase != executor.Ended {
-			_ = s.save(false)
+			_ = s.save(atomicfile.NoSync)
 			s.tell()
 		}
 		return

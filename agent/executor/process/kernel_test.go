@@ -19,6 +19,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
@@ -351,7 +352,7 @@ func TestKernelLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	rec.BootID = "another"
-	if err := writeJSON(filepath.Join(dir, "t1", recordFile), rec, false); err != nil {
+	if err := writeJSON(filepath.Join(dir, "t1", recordFile), rec, atomicfile.NoSync); err != nil {
 		t.Fatal(err)
 	}
 	if st := newExecutor(t, dir).Status("t1"); st.Phase != executor.Lost || !strings.Contains(st.Err, "restarted") {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/timerslack"
 )
@@ -123,7 +124,7 @@ func (s *shim) run() error {
 	if s.log, err = newLogWriter(logFile); err != nil {
 		return err
 	}
-	if err := s.save(false); err != nil {
+	if err := s.save(atomicfile.NoSync); err != nil {
 		return err
 	}
 	go s.accept(l.(*net.UnixListener))
@@ -193,7 +194,7 @@ func (s *shim) end(code int, why string) {
 	s.rec.OOMKilled = code != 0 && (s.rec.OOMKilled || s.spec.Confinement.Cgroup.OOMKilled())
 	_ = s.spec.Confinement.Cgroup.Remove() // otherwise the daemon does, with the task
 	s.rec.Phase, s.rec.ExitCode, s.rec.Err, s.rec.EndedAt = executor.Ended, code, why[:min(len(why), maxErr)], time.Now()
-	if err := s.save(true); err != nil {
+	if err := s.save(atomicfile.SyncFile); err != nil {
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
 	s.tell()
@@ -203,7 +204,7 @@ func (s *shim) end(code int, why string) {
 }
 
 // save writes the record. If the final record cannot be written, it is still sent on the control socket.
-func (s *shim) save(sync bool) error { return writeJSON(recordFile, s.rec, sync) }
+func (s *shim) save(sync atomicfile.Sync) error { return writeJSON(recordFile, s.rec, sync) }
 
 // tell sends the record to every client. If this fails, the client is disconnected and reads state.json instead.
 func (s *shim) tell() {

@@ -2,13 +2,13 @@ package process
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // Names of the files in a task's directory.
@@ -58,25 +58,13 @@ func readJSON(path string, v any) error {
 	return nil
 }
 
-// writeJSON replaces a file atomically. If sync is set, it fsyncs the file, so that it survives a power failure.
-func writeJSON(path string, v any, sync bool) error {
+// writeJSON replaces a file atomically.
+func writeJSON(path string, v any, sync atomicfile.Sync) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	tmp := path + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err == nil && sync {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(tmp, path)
+	return atomicfile.Write(path, b, 0o600, sync)
 }
 
 // bootID returns the id of the current boot. Records of another boot describe processes that no longer exist.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/netns"
 )
 
@@ -134,7 +135,7 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY, Hold: spec.Hold,
 		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: policy.Hidden,
 		Confinement: confined, Container: container,
-	}, false)
+	}, atomicfile.NoSync)
 }
 
 // environment adds the usual variables to a task's environment. PATH ends with the directory of this program, so that

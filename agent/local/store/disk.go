@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // disk stores objects by folder and id. Each call is atomic, even after a power failure.
@@ -26,8 +28,7 @@ type disk interface {
 type files struct{ dir string }
 
 const (
-	suffix    = ".json"
-	temporary = ".tmp"
+	suffix = ".json"
 	// kept is the suffix of the last synced version while the new one is not synced, because many file systems lose
 	// the content of an unsynced file in a power failure.
 	kept = ".kept"
@@ -59,7 +60,7 @@ func (f files) load(folder string) (map[string][][]byte, error) {
 				return nil, err
 			}
 			out[id] = append(out[id], b)
-		case older, strings.HasSuffix(e.Name(), suffix+temporary): // left over from an interrupted change
+		case older, strings.HasSuffix(e.Name(), suffix+atomicfile.Suffix): // left over from an interrupted change
 			if err := os.Remove(path); err != nil {
 				return nil, err
 			}
@@ -75,28 +76,16 @@ func (f files) setAside(folder, id string) (string, error) {
 
 func (f files) replace(folder, id string, b []byte, sync bool) error {
 	path := f.path(folder, id)
-	tmp := path + temporary
-	file, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(b)
-	if err == nil && sync {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err != nil {
-		return err
-	}
-	if !sync {
-		if err := os.Link(path, path+kept); err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {
+	if sync {
+		if err := atomicfile.Write(path, b, 0o600, atomicfile.SyncAndDir); err != nil {
 			return err
 		}
-		return os.Rename(tmp, path)
+		return absent(os.Remove(path + kept))
 	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err := absent(os.Link(path, path+kept)); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return errors.Join(f.syncDir(folder), absent(os.Remove(path+kept)))
+	return atomicfile.Write(path, b, 0o600, atomicfile.NoSync)
 }
 
 func (f files) remove(folder, id string, sync bool) error {
@@ -104,15 +93,7 @@ func (f files) remove(folder, id string, sync bool) error {
 	if err := errors.Join(absent(os.Remove(path+kept)), absent(os.Remove(path))); err != nil || !sync {
 		return err
 	}
-	return f.syncDir(folder)
-}
-
-func (f files) syncDir(folder string) error {
-	d, err := os.Open(filepath.Join(f.dir, folder))
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 func absent(err error) error {
