@@ -138,6 +138,58 @@ func (AdminRole) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_auth_proto_rawDescGZIP(), []int{1}
 }
 
+// Secrecy says which part of a field is secret.
+type Secrecy int32
+
+const (
+	Secrecy_SECRECY_UNSPECIFIED Secrecy = 0
+	// All of it. The object in an event does not have it either.
+	Secrecy_SECRECY_WHOLE Secrecy = 1
+	// The values in a list of KEY=VALUE.
+	Secrecy_SECRECY_VALUES Secrecy = 2
+)
+
+// Enum value maps for Secrecy.
+var (
+	Secrecy_name = map[int32]string{
+		0: "SECRECY_UNSPECIFIED",
+		1: "SECRECY_WHOLE",
+		2: "SECRECY_VALUES",
+	}
+	Secrecy_value = map[string]int32{
+		"SECRECY_UNSPECIFIED": 0,
+		"SECRECY_WHOLE":       1,
+		"SECRECY_VALUES":      2,
+	}
+)
+
+func (x Secrecy) Enum() *Secrecy {
+	p := new(Secrecy)
+	*p = x
+	return p
+}
+
+func (x Secrecy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Secrecy) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_auth_proto_enumTypes[2].Descriptor()
+}
+
+func (Secrecy) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_auth_proto_enumTypes[2]
+}
+
+func (x Secrecy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Secrecy.Descriptor instead.
+func (Secrecy) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_auth_proto_rawDescGZIP(), []int{2}
+}
+
 var file_swarmnet_v1_auth_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
@@ -155,6 +207,14 @@ var file_swarmnet_v1_auth_proto_extTypes = []protoimpl.ExtensionInfo{
 		Tag:           "varint,50010,opt,name=least_role,enum=swarmnet.v1.AdminRole",
 		Filename:      "swarmnet/v1/auth.proto",
 	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Secrecy)(nil),
+		Field:         50011,
+		Name:          "swarmnet.v1.secrecy",
+		Tag:           "varint,50011,opt,name=secrecy,enum=swarmnet.v1.Secrecy",
+		Filename:      "swarmnet/v1/auth.proto",
+	},
 }
 
 // Extension fields to descriptorpb.MethodOptions.
@@ -167,6 +227,14 @@ var (
 	//
 	// optional swarmnet.v1.AdminRole least_role = 50010;
 	E_LeastRole = &file_swarmnet_v1_auth_proto_extTypes[1]
+)
+
+// Extension fields to descriptorpb.FieldOptions.
+var (
+	// The secret is hidden in the changes of events, in the audit log, and from the role read-only.
+	//
+	// optional swarmnet.v1.Secrecy secrecy = 50011;
+	E_Secrecy = &file_swarmnet_v1_auth_proto_extTypes[2]
 )
 
 var File_swarmnet_v1_auth_proto protoreflect.FileDescriptor
@@ -184,10 +252,15 @@ const file_swarmnet_v1_auth_proto_rawDesc = "" +
 	"\x16ADMIN_ROLE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14ADMIN_ROLE_READ_ONLY\x10\x01\x12\x17\n" +
 	"\x13ADMIN_ROLE_OPERATOR\x10\x02\x12\x14\n" +
-	"\x10ADMIN_ROLE_ADMIN\x10\x03:K\n" +
+	"\x10ADMIN_ROLE_ADMIN\x10\x03*I\n" +
+	"\aSecrecy\x12\x17\n" +
+	"\x13SECRECY_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rSECRECY_WHOLE\x10\x01\x12\x12\n" +
+	"\x0eSECRECY_VALUES\x10\x02:K\n" +
 	"\x05allow\x12\x1e.google.protobuf.MethodOptions\x18ц\x03 \x03(\x0e2\x13.swarmnet.v1.CallerR\x05allow:W\n" +
 	"\n" +
-	"least_role\x12\x1e.google.protobuf.MethodOptions\x18چ\x03 \x01(\x0e2\x16.swarmnet.v1.AdminRoleR\tleastRoleB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"least_role\x12\x1e.google.protobuf.MethodOptions\x18چ\x03 \x01(\x0e2\x16.swarmnet.v1.AdminRoleR\tleastRole:O\n" +
+	"\asecrecy\x12\x1d.google.protobuf.FieldOptions\x18ۆ\x03 \x01(\x0e2\x14.swarmnet.v1.SecrecyR\asecrecyB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_auth_proto_rawDescOnce sync.Once
@@ -201,21 +274,25 @@ func file_swarmnet_v1_auth_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_auth_proto_rawDescData
 }
 
-var file_swarmnet_v1_auth_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_swarmnet_v1_auth_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_swarmnet_v1_auth_proto_goTypes = []any{
 	(Caller)(0),                        // 0: swarmnet.v1.Caller
 	(AdminRole)(0),                     // 1: swarmnet.v1.AdminRole
-	(*descriptorpb.MethodOptions)(nil), // 2: google.protobuf.MethodOptions
+	(Secrecy)(0),                       // 2: swarmnet.v1.Secrecy
+	(*descriptorpb.MethodOptions)(nil), // 3: google.protobuf.MethodOptions
+	(*descriptorpb.FieldOptions)(nil),  // 4: google.protobuf.FieldOptions
 }
 var file_swarmnet_v1_auth_proto_depIdxs = []int32{
-	2, // 0: swarmnet.v1.allow:extendee -> google.protobuf.MethodOptions
-	2, // 1: swarmnet.v1.least_role:extendee -> google.protobuf.MethodOptions
-	0, // 2: swarmnet.v1.allow:type_name -> swarmnet.v1.Caller
-	1, // 3: swarmnet.v1.least_role:type_name -> swarmnet.v1.AdminRole
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	2, // [2:4] is the sub-list for extension type_name
-	0, // [0:2] is the sub-list for extension extendee
+	3, // 0: swarmnet.v1.allow:extendee -> google.protobuf.MethodOptions
+	3, // 1: swarmnet.v1.least_role:extendee -> google.protobuf.MethodOptions
+	4, // 2: swarmnet.v1.secrecy:extendee -> google.protobuf.FieldOptions
+	0, // 3: swarmnet.v1.allow:type_name -> swarmnet.v1.Caller
+	1, // 4: swarmnet.v1.least_role:type_name -> swarmnet.v1.AdminRole
+	2, // 5: swarmnet.v1.secrecy:type_name -> swarmnet.v1.Secrecy
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	3, // [3:6] is the sub-list for extension type_name
+	0, // [0:3] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
 }
 
@@ -229,9 +306,9 @@ func file_swarmnet_v1_auth_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_auth_proto_rawDesc), len(file_swarmnet_v1_auth_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   0,
-			NumExtensions: 2,
+			NumExtensions: 3,
 			NumServices:   0,
 		},
 		GoTypes:           file_swarmnet_v1_auth_proto_goTypes,

@@ -414,14 +414,14 @@ var File_swarmnet_v1_autolock_proto protoreflect.FileDescriptor
 const file_swarmnet_v1_autolock_proto_rawDesc = "" +
 	"\n" +
 	"\x1aswarmnet/v1/autolock.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\"\x15\n" +
-	"\x13GetUnlockKeyRequest\"M\n" +
-	"\x14GetUnlockKeyResponse\x12\x1d\n" +
+	"\x13GetUnlockKeyRequest\"S\n" +
+	"\x14GetUnlockKeyResponse\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x01 \x01(\tR\tunlockKey\x12\x16\n" +
-	"\x06behind\x18\x02 \x01(\tR\x06behind\"4\n" +
-	"\x13SetUnlockKeyRequest\x12\x1d\n" +
+	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\x12\x16\n" +
+	"\x06behind\x18\x02 \x01(\tR\x06behind\":\n" +
+	"\x13SetUnlockKeyRequest\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x01 \x01(\tR\tunlockKey\"M\n" +
+	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"M\n" +
 	"\x14SetUnlockKeyResponse\x125\n" +
 	"\apending\x18\x01 \x03(\v2\x1b.swarmnet.v1.PendingManagerR\apending\"6\n" +
 	"\x0ePendingManager\x12\x12\n" +

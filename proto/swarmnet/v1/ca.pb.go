@@ -404,9 +404,9 @@ var File_swarmnet_v1_ca_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\n" +
-	"\x14swarmnet/v1/ca.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\"\xcf\x01\n" +
-	"\vJoinRequest\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\x12\x10\n" +
+	"\x14swarmnet/v1/ca.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\"\xd5\x01\n" +
+	"\vJoinRequest\x12\x1a\n" +
+	"\x05token\x18\x01 \x01(\tB\x04ص\x18\x01R\x05token\x12\x10\n" +
 	"\x03csr\x18\x02 \x01(\fR\x03csr\x12\x1a\n" +
 	"\bhostname\x18\x03 \x01(\tR\bhostname\x12=\n" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12#\n" +
@@ -416,15 +416,15 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\x03csr\x18\x01 \x01(\fR\x03csr\x12\x1d\n" +
 	"\n" +
 	"root_stage\x18\n" +
-	" \x01(\rR\trootStage\"C\n" +
+	" \x01(\rR\trootStage\"I\n" +
 	"\x11RotateRootRequest\x12\x17\n" +
-	"\aca_cert\x18\x01 \x01(\fR\x06caCert\x12\x15\n" +
-	"\x06ca_key\x18\x02 \x01(\fR\x05caKey\"d\n" +
+	"\aca_cert\x18\x01 \x01(\fR\x06caCert\x12\x1b\n" +
+	"\x06ca_key\x18\x02 \x01(\fB\x04ص\x18\x01R\x05caKey\"d\n" +
 	"\x12RotateRootResponse\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\fR\x04root\x12\x1b\n" +
 	"\tend_stage\x18\x02 \x01(\rR\bendStage\x12\x1d\n" +
 	"\n" +
-	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\x96\x02\n" +
+	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\x9c\x02\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x17\n" +
@@ -435,9 +435,9 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\bmanagers\x18\x06 \x03(\tR\bmanagers\x12$\n" +
 	"\x0edata_path_port\x18\a \x01(\rR\fdataPathPort\x12\x1f\n" +
 	"\vingress_vni\x18\b \x01(\rR\n" +
-	"ingressVni\x12\x1d\n" +
+	"ingressVni\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x1e \x01(\tR\tunlockKey2\xae\x02\n" +
+	"unlock_key\x18\x1e \x01(\tB\x04ص\x18\x01R\tunlockKey2\xae\x02\n" +
 	"\x02CA\x12C\n" +
 	"\x04Join\x12\x18.swarmnet.v1.JoinRequest\x1a\x18.swarmnet.v1.Certificate\"\a\x8a\xb5\x18\x03\x01\x02\x03\x12D\n" +
 	"\x05Renew\x12\x19.swarmnet.v1.RenewRequest\x1a\x18.swarmnet.v1.Certificate\"\x06\x8a\xb5\x18\x02\x02\x03\x12T\n" +

@@ -3285,26 +3285,26 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb2\x01\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb2\x01\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xc1\x18\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xc9\x18\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
 	"\n" +
 	"set_tokens\x18\x03 \x01(\v2\x16.swarmnet.v1.SetTokensH\x00R\tsetTokens\x12D\n" +
-	"\x0fset_gossip_keys\x18\x04 \x01(\v2\x1a.swarmnet.v1.SetGossipKeysH\x00R\rsetGossipKeys\x126\n" +
-	"\x13advance_gossip_keys\x18P \x01(\fB\x04\x90\xb5\x18\x03H\x00R\x11advanceGossipKeys\x12D\n" +
+	"\x0fset_gossip_keys\x18\x04 \x01(\v2\x1a.swarmnet.v1.SetGossipKeysH\x00R\rsetGossipKeys\x12:\n" +
+	"\x13advance_gossip_keys\x18P \x01(\fB\b\x90\xb5\x18\x03ص\x18\x01H\x00R\x11advanceGossipKeys\x12D\n" +
 	"\fcreate_token\x18Q \x01(\v2\x19.swarmnet.v1.LimitedTokenB\x04\x90\xb5\x18\x03H\x00R\vcreateToken\x12)\n" +
 	"\fremove_token\x18R \x01(\tB\x04\x90\xb5\x18\x03H\x00R\vremoveToken\x12:\n" +
 	"\tuse_token\x18S \x01(\v2\x15.swarmnet.v1.UseTokenB\x04\x90\xb5\x18\x03H\x00R\buseToken\x12'\n" +
 	"\vraise_level\x18\x05 \x01(\rB\x04\x90\xb5\x18\x01H\x00R\n" +
 	"raiseLevel\x12X\n" +
-	"\x16update_cluster_version\x18\x06 \x01(\v2\x1a.swarmnet.v1.UpdateClusterB\x04\x90\xb5\x18\x02H\x00R\x14updateClusterVersion\x12,\n" +
-	"\x0eset_unlock_key\x18Z \x01(\tB\x04\x90\xb5\x18\x03H\x00R\fsetUnlockKey\x124\n" +
+	"\x16update_cluster_version\x18\x06 \x01(\v2\x1a.swarmnet.v1.UpdateClusterB\x04\x90\xb5\x18\x02H\x00R\x14updateClusterVersion\x120\n" +
+	"\x0eset_unlock_key\x18Z \x01(\tB\b\x90\xb5\x18\x03ص\x18\x01H\x00R\fsetUnlockKey\x124\n" +
 	"\vcreate_node\x18\n" +
 	" \x01(\v2\x11.swarmnet.v1.NodeH\x00R\n" +
 	"createNode\x12:\n" +
@@ -3686,6 +3686,7 @@ func file_swarmnet_v1_command_proto_init() {
 		return
 	}
 	file_swarmnet_v1_access_proto_init()
+	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_command_proto_msgTypes[1].OneofWrappers = []any{

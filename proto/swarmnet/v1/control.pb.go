@@ -2455,9 +2455,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x16CreateJoinTokenRequest\x12%\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x125\n" +
 	"\blifetime\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12\x19\n" +
-	"\bmax_uses\x18\x03 \x01(\rR\amaxUses\"b\n" +
-	"\x17CreateJoinTokenResponse\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\x121\n" +
+	"\bmax_uses\x18\x03 \x01(\rR\amaxUses\"h\n" +
+	"\x17CreateJoinTokenResponse\x12\x1a\n" +
+	"\x05token\x18\x01 \x01(\tB\x04ص\x18\x01R\x05token\x121\n" +
 	"\x06record\x18\x02 \x01(\v2\x19.swarmnet.v1.LimitedTokenR\x06record\"\x17\n" +
 	"\x15ListJoinTokensRequest\"\xcb\x01\n" +
 	"\x16ListJoinTokensResponse\x121\n" +
@@ -2470,9 +2470,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x17RemoveJoinTokenResponse\"T\n" +
 	"\x13GetJoinTokenRequest\x12%\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x16\n" +
-	"\x06rotate\x18\x02 \x01(\bR\x06rotate\",\n" +
-	"\x14GetJoinTokenResponse\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\"\xc8\x02\n" +
+	"\x06rotate\x18\x02 \x01(\bR\x06rotate\"2\n" +
+	"\x14GetJoinTokenResponse\x12\x1a\n" +
+	"\x05token\x18\x01 \x01(\tB\x04ص\x18\x01R\x05token\"\xc8\x02\n" +
 	"\x10ListNodesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +

@@ -2320,7 +2320,7 @@ type ExecStart struct {
 	Interactive bool `protobuf:"varint,6,opt,name=interactive,proto3" json:"interactive,omitempty"`
 	// Initial size of the terminal.
 	Size *WindowSize `protobuf:"bytes,7,opt,name=size,proto3" json:"size,omitempty"`
-	// User and group on the node, as NAME|UID[:GROUP|GID]. Empty: those of the sandbox.
+	// User and group, as in TaskSpec.user. Empty: those of the sandbox's workload.
 	User          string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2903,7 +2903,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x14\n" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\"\x8e\x02\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\"\x94\x02\n" +
 	"\vInitRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x1f\n" +
 	"\vlisten_addr\x18\x02 \x01(\tR\n" +
@@ -2912,17 +2912,17 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12\x1a\n" +
 	"\bautolock\x18\x05 \x01(\bR\bautolock\x12\x17\n" +
 	"\aca_cert\x18\n" +
-	" \x01(\fR\x06caCert\x12\x15\n" +
-	"\x06ca_key\x18\v \x01(\fR\x05caKey\"\xb5\x01\n" +
+	" \x01(\fR\x06caCert\x12\x1b\n" +
+	"\x06ca_key\x18\v \x01(\fB\x04ص\x18\x01R\x05caKey\"\xc7\x01\n" +
 	"\fInitResponse\x12\x17\n" +
-	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fworker_token\x18\x02 \x01(\tR\vworkerToken\x12#\n" +
-	"\rmanager_token\x18\x03 \x01(\tR\fmanagerToken\x12%\n" +
-	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12\x1d\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12'\n" +
+	"\fworker_token\x18\x02 \x01(\tB\x04ص\x18\x01R\vworkerToken\x12)\n" +
+	"\rmanager_token\x18\x03 \x01(\tB\x04ص\x18\x01R\fmanagerToken\x12%\n" +
+	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x05 \x01(\tR\tunlockKey\"\xcb\x01\n" +
-	"\x12JoinClusterRequest\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\x12\x18\n" +
+	"unlock_key\x18\x05 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\xd1\x01\n" +
+	"\x12JoinClusterRequest\x12\x1a\n" +
+	"\x05token\x18\x01 \x01(\tB\x04ص\x18\x01R\x05token\x12\x18\n" +
 	"\aremotes\x18\x02 \x03(\tR\aremotes\x12\x1f\n" +
 	"\vlisten_addr\x18\x03 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
@@ -2933,10 +2933,10 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\"$\n" +
 	"\fLeaveRequest\x12\x14\n" +
 	"\x05force\x18\x01 \x01(\bR\x05force\"\x0f\n" +
-	"\rLeaveResponse\".\n" +
-	"\rUnlockRequest\x12\x1d\n" +
+	"\rLeaveResponse\"4\n" +
+	"\rUnlockRequest\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x01 \x01(\tR\tunlockKey\"\x10\n" +
+	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\x10\n" +
 	"\x0eUnlockResponse\"\r\n" +
 	"\vInfoRequest\"\x86\a\n" +
 	"\fInfoResponse\x12\x18\n" +
@@ -3043,11 +3043,11 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"closeStdin\x121\n" +
 	"\x06resize\x18\x04 \x01(\v2\x17.swarmnet.v1.WindowSizeH\x00R\x06resize\x12\x18\n" +
 	"\x06signal\x18\x05 \x01(\tH\x00R\x06signalB\t\n" +
-	"\amessage\"\xd0\x01\n" +
+	"\amessage\"\xd6\x01\n" +
 	"\tExecStart\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x18\n" +
-	"\acommand\x18\x02 \x03(\tR\acommand\x12\x10\n" +
-	"\x03env\x18\x03 \x03(\tR\x03env\x12\x10\n" +
+	"\acommand\x18\x02 \x03(\tR\acommand\x12\x16\n" +
+	"\x03env\x18\x03 \x03(\tB\x04ص\x18\x02R\x03env\x12\x10\n" +
 	"\x03dir\x18\x04 \x01(\tR\x03dir\x12\x10\n" +
 	"\x03tty\x18\x05 \x01(\bR\x03tty\x12 \n" +
 	"\vinteractive\x18\x06 \x01(\bR\vinteractive\x12+\n" +

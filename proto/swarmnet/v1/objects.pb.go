@@ -3879,7 +3879,8 @@ type TaskSpec struct {
 	StopGracePeriod *durationpb.Duration `protobuf:"bytes,12,opt,name=stop_grace_period,json=stopGracePeriod,proto3" json:"stop_grace_period,omitempty"`
 	// Number without a meaning of its own. Change it to replace all tasks of a service although nothing else changes.
 	ForceUpdate uint64 `protobuf:"varint,13,opt,name=force_update,json=forceUpdate,proto3" json:"force_update,omitempty"`
-	// User and group on the node, as NAME|UID[:GROUP|GID]. Empty: the daemon's user.
+	// User and group, as NAME|UID[:GROUP|GID]. Names are those of the image, or of the node if there is no image. Empty:
+	// the image's user, or the daemon's if there is no image.
 	User string `protobuf:"bytes,14,opt,name=user,proto3" json:"user,omitempty"`
 	// Keep the standard input open, for clients that attach.
 	Stdin bool `protobuf:"varint,15,opt,name=stdin,proto3" json:"stdin,omitempty"`
@@ -5898,8 +5899,8 @@ func (x *SandboxSpec) GetStartWithDaemon() bool {
 	return false
 }
 
-// Sandbox is a process with its own network stack that a user runs on one node. The API of a node also returns the
-// tasks of services on the node as sandboxes.
+// Sandbox is a network namespace on one node, together with the workload that a user runs in it: a container or a
+// program of the node. The API of a node also returns the tasks of services on the node as sandboxes.
 type Sandbox struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sandbox id. For a service's task, the task's id.
@@ -6423,7 +6424,7 @@ var File_swarmnet_v1_objects_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/objects.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17swarmnet/v1/level.proto\"0\n" +
+	"\x19swarmnet/v1/objects.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\"0\n" +
 	"\x06Prefix\x12\x12\n" +
 	"\x04addr\x18\x01 \x01(\fR\x04addr\x12\x12\n" +
 	"\x04bits\x18\x02 \x01(\rR\x04bits\"\xb0\x01\n" +
@@ -6648,15 +6649,15 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcondition\x18\x01 \x01(\x0e2\x1d.swarmnet.v1.RestartConditionR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12!\n" +
 	"\fmax_attempts\x18\x03 \x01(\rR\vmaxAttempts\x121\n" +
-	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xd0\x02\n" +
+	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xd4\x02\n" +
 	"\vHealthCheck\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x19\n" +
 	"\btcp_port\x18\x02 \x01(\rR\atcpPort\x125\n" +
 	"\binterval\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
 	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
 	"\aretries\x18\x05 \x01(\rR\aretries\x12<\n" +
-	"\fstart_period\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12%\n" +
-	"\vreport_only\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\n" +
+	"\fstart_period\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12)\n" +
+	"\vreport_only\x18\a \x01(\bB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\n" +
 	"reportOnly\x12!\n" +
 	"\thttp_path\x18\b \x01(\tB\x04\x90\xb5\x18\x03R\bhttpPath\"W\n" +
 	"\tDNSConfig\x12\x18\n" +
@@ -6665,12 +6666,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\aoptions\x18\x03 \x03(\tR\aoptions\"3\n" +
 	"\tHostEntry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\fR\x04addr\"m\n" +
+	"\x04addr\x18\x02 \x01(\fR\x04addr\"q\n" +
 	"\tPlacement\x12 \n" +
 	"\vconstraints\x18\x01 \x03(\tR\vconstraints\x12 \n" +
 	"\fmax_per_node\x18\x02 \x01(\rR\n" +
-	"maxPerNode\x12\x1c\n" +
-	"\x06spread\x18\x03 \x03(\tB\x04\x90\xb5\x18\x03R\x06spread\"\xb3\x01\n" +
+	"maxPerNode\x12 \n" +
+	"\x06spread\x18\x03 \x03(\tB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\x06spread\"\xb3\x01\n" +
 	"\tContainer\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x12\x1e\n" +
@@ -6679,10 +6680,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"entrypoint\x12\x12\n" +
 	"\x04args\x18\x04 \x03(\tR\x04args\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x12\n" +
-	"\x04init\x18\x06 \x01(\bR\x04init\"\xe3\b\n" +
+	"\x04init\x18\x06 \x01(\bR\x04init\"\xe9\b\n" +
 	"\bTaskSpec\x12\x18\n" +
-	"\acommand\x18\x01 \x03(\tR\acommand\x12\x10\n" +
-	"\x03env\x18\x02 \x03(\tR\x03env\x12\x10\n" +
+	"\acommand\x18\x01 \x03(\tR\acommand\x12\x16\n" +
+	"\x03env\x18\x02 \x03(\tB\x04ص\x18\x02R\x03env\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\tR\x03dir\x12\x1a\n" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x129\n" +
 	"\x06labels\x18\x05 \x03(\v2!.swarmnet.v1.TaskSpec.LabelsEntryR\x06labels\x12(\n" +
@@ -6794,35 +6795,35 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\ftask_history\x18\a \x01(\rR\vtaskHistory\x12=\n" +
 	"\n" +
 	"encryption\x18\b \x01(\v2\x17.swarmnet.v1.EncryptionB\x04\x90\xb5\x18\x03R\n" +
-	"encryption\"k\n" +
+	"encryption\"w\n" +
 	"\tJoinToken\x12%\n" +
-	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x1f\n" +
-	"\vsecret_hash\x18\x02 \x01(\fR\n" +
-	"secretHash\x12\x16\n" +
-	"\x06secret\x18\x03 \x01(\tR\x06secret\"\x99\x02\n" +
+	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12%\n" +
+	"\vsecret_hash\x18\x02 \x01(\fB\x04ص\x18\x01R\n" +
+	"secretHash\x12\x1c\n" +
+	"\x06secret\x18\x03 \x01(\tB\x04ص\x18\x01R\x06secret\"\x9f\x02\n" +
 	"\fLimitedToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
-	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x1f\n" +
-	"\vsecret_hash\x18\x03 \x01(\fR\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12%\n" +
+	"\vsecret_hash\x18\x03 \x01(\fB\x04ص\x18\x01R\n" +
 	"secretHash\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x124\n" +
 	"\acreated\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +
 	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x19\n" +
 	"\bmax_uses\x18\a \x01(\rR\amaxUses\x12\x12\n" +
-	"\x04uses\x18\b \x01(\rR\x04uses\"-\n" +
+	"\x04uses\x18\b \x01(\rR\x04uses\"3\n" +
 	"\tGossipKey\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\fR\x03key\"\xb9\x01\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\x12\x16\n" +
+	"\x03key\x18\x02 \x01(\fB\x04ص\x18\x01R\x03key\"\xbf\x01\n" +
 	"\x14CertificateAuthority\x12\x1b\n" +
-	"\troot_cert\x18\x01 \x01(\fR\brootCert\x12\x19\n" +
-	"\broot_key\x18\x02 \x01(\fR\arootKey\x12\x16\n" +
+	"\troot_cert\x18\x01 \x01(\fR\brootCert\x12\x1f\n" +
+	"\broot_key\x18\x02 \x01(\fB\x04ص\x18\x01R\arootKey\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x1a\n" +
 	"\x05stage\x18\x04 \x01(\rB\x04\x90\xb5\x18\x03R\x05stage\x125\n" +
 	"\x06former\x18\x05 \x03(\v2\x17.swarmnet.v1.FormerRootB\x04\x90\xb5\x18\x03R\x06former\"6\n" +
 	"\n" +
 	"FormerRoot\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x14\n" +
-	"\x05cross\x18\x02 \x01(\fR\x05cross\"\x9d\x05\n" +
+	"\x05cross\x18\x02 \x01(\fR\x05cross\"\xa1\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -6836,8 +6837,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12-\n" +
 	"\rfeature_level\x18\b \x01(\rB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\ffeatureLevel\x12+\n" +
 	"\fspec_updated\x18\t \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12 \n" +
-	"\bautolock\x18\x1e \x01(\bB\x04\x90\xb5\x18\x03R\bautolock\x12%\n" +
-	"\vunlock_keys\x18\x1f \x03(\tB\x04\x90\xb5\x18\x03R\n" +
+	"\bautolock\x18\x1e \x01(\bB\x04\x90\xb5\x18\x03R\bautolock\x12)\n" +
+	"\vunlock_keys\x18\x1f \x03(\tB\b\x90\xb5\x18\x03ص\x18\x01R\n" +
 	"unlockKeys\x12:\n" +
 	"\x16unlisted_certs_revoked\x18( \x01(\bB\x04\x90\xb5\x18\x03R\x14unlistedCertsRevoked\"B\n" +
 	"\x06Origin\x12\x12\n" +
@@ -7277,6 +7278,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	if File_swarmnet_v1_objects_proto != nil {
 		return
 	}
+	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_msgTypes[34].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),

@@ -770,14 +770,14 @@ const file_swarmnet_v1_raft_proto_rawDesc = "" +
 	"\aremoved\x18\x02 \x03(\x04R\aremoved\"?\n" +
 	"\x10JoinGroupRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\tR\x04addr\"\x9f\x01\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\"\xa5\x01\n" +
 	"\x11JoinGroupResponse\x12\x17\n" +
 	"\araft_id\x18\x01 \x01(\x04R\x06raftId\x121\n" +
 	"\amembers\x18\x02 \x03(\v2\x17.swarmnet.v1.RaftMemberR\amembers\x12\x1f\n" +
 	"\vleader_addr\x18\x03 \x01(\tR\n" +
-	"leaderAddr\x12\x1d\n" +
+	"leaderAddr\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x04 \x01(\tR\tunlockKey\",\n" +
+	"unlock_key\x18\x04 \x01(\tB\x04ص\x18\x01R\tunlockKey\",\n" +
 	"\x11LeaveGroupRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x14\n" +
 	"\x12LeaveGroupResponse2\xb3\x01\n" +

@@ -620,20 +620,20 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\x16ForceNewClusterRequest\x12\x1f\n" +
 	"\vlisten_addr\x18\x01 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
-	"\x0eadvertise_addr\x18\x02 \x01(\tR\radvertiseAddr\"\xd6\x02\n" +
+	"\x0eadvertise_addr\x18\x02 \x01(\tR\radvertiseAddr\"\xe8\x02\n" +
 	"\x10RecoveryResponse\x12\x17\n" +
-	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fworker_token\x18\x02 \x01(\tR\vworkerToken\x12#\n" +
-	"\rmanager_token\x18\x03 \x01(\tR\fmanagerToken\x12%\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12'\n" +
+	"\fworker_token\x18\x02 \x01(\tB\x04ص\x18\x01R\vworkerToken\x12)\n" +
+	"\rmanager_token\x18\x03 \x01(\tB\x04ص\x18\x01R\fmanagerToken\x12%\n" +
 	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12;\n" +
 	"\vlast_change\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"lastChange\x12\x16\n" +
 	"\x06damage\x18\x06 \x01(\tR\x06damage\x12'\n" +
 	"\x0fformer_managers\x18\a \x03(\tR\x0eformerManagers\x12\x1d\n" +
 	"\n" +
-	"former_log\x18\b \x01(\tR\tformerLog\x12\x1d\n" +
+	"former_log\x18\b \x01(\tR\tformerLog\x12#\n" +
 	"\n" +
-	"unlock_key\x18\t \x01(\tR\tunlockKey\"[\n" +
+	"unlock_key\x18\t \x01(\tB\x04ص\x18\x01R\tunlockKey\"[\n" +
 	"\x0eRestoreRequest\x125\n" +
 	"\aoptions\x18\x01 \x01(\v2\x1b.swarmnet.v1.RestoreOptionsR\aoptions\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\xe0\x01\n" +
