@@ -93,9 +93,6 @@ type CA struct {
 // Rotating reports whether a rotation is under way. The last of the former roots is valid until it ends.
 func (c CA) Rotating() bool { return c.Stage%2 == 1 }
 
-// RootRotationLevel is the feature level from which nodes can change their root.
-const RootRotationLevel = 3
-
 // Awaits reports whether a node is up and has yet to store the current stage. Other nodes catch up when they return.
 func (c CA) Awaits(n Node) bool {
 	return n.RootStage < c.Stage && n.Description.FeatureLevel >= RootRotationLevel &&

@@ -144,15 +144,3 @@ func SysctlNamespace(key string) string {
 	}
 	return ""
 }
-
-// AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower
-// level would ignore some of its settings.
-func (t Task) AgentLevel() uint32 {
-	s := t.Spec
-	if s.Resources != (TaskResources{}) || !s.Privileges.IsZero() || s.OOMScoreAdj != 0 ||
-		len(s.Ulimits) > 0 || len(s.Sysctls) > 0 || len(s.Mounts) > 0 || OnHost(t.Networks) ||
-		s.Container != nil || s.Health != nil && s.Health.HTTPPath != "" {
-		return 3
-	}
-	return 0
-}

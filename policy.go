@@ -7,12 +7,8 @@ import (
 	"strings"
 )
 
-const (
-	// MaxSources is the maximum number of entries in ServiceSpec.AllowFrom.
-	MaxSources = 1000
-	// PolicyLevel is the feature level that a cluster, and the node of each task, need for ServiceSpec.AllowFrom.
-	PolicyLevel = 3
-)
+// MaxSources is the maximum number of entries in ServiceSpec.AllowFrom.
+const MaxSources = 1000
 
 // Source is an entry of ServiceSpec.AllowFrom. Exactly one field is set. Sources with the same meaning are equal.
 type Source struct {

@@ -110,37 +110,6 @@ type Placement struct {
 	Spread []string
 }
 
-// DefaultStopGracePeriod is the time between the stop signal and SIGKILL if a task's spec has none.
-const DefaultStopGracePeriod = 10 * time.Second
-
-// TaskSpec describes a task's process and its environment.
-type TaskSpec struct {
-	Command         []string
-	Env             []string // KEY=VALUE
-	Dir             string
-	Hostname        string
-	Labels          map[string]string
-	DNS             DNSConfig
-	Hosts           []HostEntry
-	Restart         RestartPolicy
-	Placement       Placement
-	Health          *HealthCheck
-	StopSignal      string
-	StopGracePeriod time.Duration
-	ForceUpdate     uint64 // increased to replace the tasks without any other change
-	User            string // NAME|UID[:GROUP|GID]; empty: the daemon's user
-	Stdin           bool   // standard input stays open for clients that attach
-	TTY             bool   // the process runs on a terminal
-	Resources       TaskResources
-	Ulimits         []Ulimit
-	Sysctls         map[string]string // see SysctlNamespace
-	Privileges      Privileges
-	Mounts          []Mount
-	OOMScoreAdj     int // from -1000 to 1000; if the node runs out of memory, a high score is killed first
-	// Container is nil if Command runs on the files of the node.
-	Container *Container
-}
-
 // TaskStatus is the observed status of a task.
 type TaskStatus struct {
 	State    TaskState

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
 	"strings"
 )
 
@@ -148,55 +147,6 @@ func (u UpdateConfig) validate() error {
 		return fmt.Errorf("update order %s does not exist: stop-first and start-first do", u.Order)
 	case u.FailureAction > FailureRollback:
 		return fmt.Errorf("failure action %s does not exist: pause, continue and rollback do", u.FailureAction)
-	}
-	return nil
-}
-
-// Validate checks the spec without knowledge of other objects.
-func (t TaskSpec) Validate() error {
-	if !t.runnable() {
-		return errors.New("a service needs a command: give it after --")
-	}
-	for _, e := range t.Env {
-		if strings.IndexByte(e, '=') < 1 || strings.IndexByte(e, 0) >= 0 {
-			return fmt.Errorf("environment %q is not possible: write it KEY=VALUE", e)
-		}
-	}
-	if t.Hostname != "" {
-		if err := checkName("host", t.Hostname, 63, true); err != nil {
-			return err
-		}
-	}
-	if err := checkLabels(t.Labels); err != nil {
-		return err
-	}
-	for _, c := range t.Placement.Constraints {
-		if _, err := ParseConstraint(c); err != nil {
-			return err
-		}
-	}
-	for _, h := range t.Hosts {
-		if h.Name == "" {
-			return errors.New("an extra host needs a name: write it NAME:ADDRESS")
-		}
-		if err := validAddrs("extra host "+h.Name, []netip.Addr{h.Addr}); err != nil {
-			return err
-		}
-	}
-	if err := validAddrs("a DNS server", t.DNS.Servers); err != nil {
-		return err
-	}
-	switch {
-	case t.Restart.Condition > RestartNone:
-		return fmt.Errorf("restart condition %s does not exist: any, on-failure and none do", t.Restart.Condition)
-	case t.Restart.Delay < 0 || t.Restart.Window < 0 || t.StopGracePeriod < 0:
-		return errors.New("the times of a task cannot be negative")
-	}
-	if err := cmp.Or(t.Placement.validateSpread(), t.validateConfinement(), t.validateContainer()); err != nil {
-		return err
-	}
-	if t.Health != nil {
-		return t.Health.Validate()
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func (a *Agent) describeAtLevel(set swarmnet.AssignmentSet) {
 	level := min(set.Cluster.FeatureLevel, version.FeatureLevel)
 	stored := set.Nodes[set.Self].Description
 	if stored.Resources == (swarmnet.Resources{}) { // it was stored at a level that leaves them out
-		stored.FeatureLevel = min(stored.FeatureLevel, 2)
+		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.ConfinementLevel-1)
 	}
 	if stored.FeatureLevel < level && a.toldLevel < level {
 		a.toldLevel = level

@@ -6,26 +6,15 @@ import (
 	"fmt"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/speclevel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// levelOf returns the feature level that a server needs for a spec, or 0. An older server would accept the spec, and
-// silently lose the fields that it does not know.
-func levelOf(t swarmnet.TaskSpec) uint32 {
-	level := swarmnet.Task{Spec: t}.AgentLevel()
-	if len(t.Placement.Spread) > 0 || t.Health != nil && t.Health.ReportOnly || t.HasPlaceholders() {
-		return max(level, 3)
-	}
-	return level
-}
+// levelOf returns the feature level that a server needs for a spec, or 0.
+func levelOf(t swarmnet.TaskSpec) uint32 { return speclevel.OfTask(t) }
 
 // serviceLevel is levelOf for a service.
-func serviceLevel(s swarmnet.ServiceSpec) uint32 {
-	if s.HasPolicy() {
-		return max(levelOf(s.Task), swarmnet.PolicyLevel)
-	}
-	return levelOf(s.Task)
-}
+func serviceLevel(s swarmnet.ServiceSpec) uint32 { return speclevel.OfService(s) }
 
 // checkDaemonLevel returns an error if the node's daemon is too old for a spec.
 func checkDaemonLevel(ctx context.Context, local pb.LocalClient, t swarmnet.TaskSpec) error {

@@ -22,8 +22,6 @@ import (
 const (
 	// dockerOwner owns the claims of Docker's containers. Their keys are the ids of Docker's endpoints.
 	dockerOwner = "docker"
-	// dockerLevel is the feature level from which managers list the attachable networks and rename sandboxes.
-	dockerLevel = 3
 	// dockerStartTimeout is the time that the engine has for making the namespace of a container that has joined.
 	dockerStartTimeout = 10 * time.Minute
 )
@@ -68,7 +66,7 @@ func (n *dockerNode) Networks() ([]swarmnet.Network, bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.set.Cluster.Attachable, m.set.Cluster.FeatureLevel >= dockerLevel
+	return m.set.Cluster.Attachable, m.set.Cluster.FeatureLevel >= swarmnet.DockerLevel
 }
 
 // Reserve attaches a sandbox that does not exist. If no Join follows, the agent releases the endpoint as an orphan.

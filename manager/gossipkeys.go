@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// gossipKeyLevel is the feature level from which gossip keys are replaced, and nodes fetch them from each other.
-	gossipKeyLevel = 3
 	// gossipKeyPause is the time that nodes get for one step of a replacement. The keys of a removed node are refused
 	// after two pauses, or at most three if a replacement was under way. No node can delay this.
 	gossipKeyPause = 2500 * time.Millisecond
@@ -28,7 +26,7 @@ type gossipKeySchedule struct {
 // extend adds the next step to a plan if it is due, and otherwise its time.
 func (g *gossipKeySchedule) extend(plan *planner.Result, view *state.State, now time.Time) {
 	c, _ := view.Cluster()
-	if view.Level() < gossipKeyLevel || len(c.GossipKeys) == 0 {
+	if view.Level() < swarmnet.GossipKeyLevel || len(c.GossipKeys) == 0 {
 		return
 	}
 	if !slices.EqualFunc(g.keys, c.GossipKeys, func(a, b swarmnet.GossipKey) bool { return a.ID == b.ID }) {
@@ -67,7 +65,7 @@ func gossipKeyExpiry(view *state.State, now time.Time) time.Time {
 	}
 	for n := range view.Nodes() {
 		away := n.Status.State == swarmnet.NodeDisconnected || n.Status.State == swarmnet.NodeDown
-		if away && n.Description.FeatureLevel < gossipKeyLevel {
+		if away && n.Description.FeatureLevel < swarmnet.GossipKeyLevel {
 			return expiry.Add(lifetime)
 		}
 	}

@@ -25,12 +25,9 @@ const magic = "swarmnet assignments 1\n"
 // because it would set them up without encryption.
 const magicEncrypted = "swarmnet assignments 2\n"
 
-// magicSealed begins the file from feature level sealedLevel on. It is followed by the sealed body. Below that level,
-// the node may go back to a version that only reads the other forms.
-const (
-	magicSealed = "swarmnet assignments 3\n"
-	sealedLevel = 3
-)
+// magicSealed begins the file from swarmnet.SealedLevel on. It is followed by the sealed body. Below that level, the
+// node may go back to a version that only reads the other forms.
+const magicSealed = "swarmnet assignments 3\n"
 
 // save replaces the file of the last assignment set. After a crash of the daemon, the file contains either the old or
 // the new set completely. After a crash of the host, it contains the set of the last call of fsync, or is damaged
@@ -79,7 +76,7 @@ func Load(path string, key sealed.Key) (swarmnet.AssignmentSet, error) {
 
 // pack returns the content of the file for a body.
 func pack(body []byte, key sealed.Key, c swarmnet.ClusterView) []byte {
-	if c.FeatureLevel >= sealedLevel {
+	if c.FeatureLevel >= swarmnet.SealedLevel {
 		return key.Seal([]byte(magicSealed), body)
 	}
 	sum := sha256.Sum256(body)

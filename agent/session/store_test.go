@@ -16,13 +16,13 @@ func FuzzFileIsSealedFromItsLevelOn(f *testing.F) {
 		key, other := sealed.Key{1}, sealed.Key{2}
 		_, _ = unpack(b, key) // it must not panic
 		body := append([]byte("PASSWORD=planted"), b...)
-		for level := range uint32(sealedLevel + 1) {
+		for level := range uint32(swarmnet.SealedLevel + 1) {
 			file := pack(body, key, swarmnet.ClusterView{FeatureLevel: level})
 			if got, err := unpack(file, key); err != nil || !bytes.Equal(got, body) {
 				t.Errorf("level %d: %q, %v", level, got, err)
 			}
 			_, err := unpack(file, other)
-			if plain := level < sealedLevel; plain != bytes.Contains(file, body) || plain != (err == nil) {
+			if plain := level < swarmnet.SealedLevel; plain != bytes.Contains(file, body) || plain != (err == nil) {
 				t.Errorf("level %d: the file is %q; with another key: %v", level, file, err)
 			}
 		}

@@ -44,6 +44,7 @@ func pseudo(v string) bool {
 	return len(v) > end && v[len(v)-13] == '-' && !strings.ContainsFunc(v[len(v)-end:len(v)-13], func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// FeatureLevel is the highest feature level of a cluster that this version knows. Each release that adds to the stored forms raises
-// it by one. Level 1 is what commit d4e4607 reads.
+// FeatureLevel is the highest feature level of a cluster that this version knows. Commit d4e4607 is the release of
+// level 1, and a56c981 that of level 3. The first addition to the stored forms after a release raises it by one. It
+// rises no earlier, because a cluster of a higher level cannot go back to that release.
 const FeatureLevel = 3

@@ -66,10 +66,8 @@ func isNewer(f protoreflect.FieldDescriptor) bool { return proto.HasExtension(f.
 func (s *Server) keepNewer(next, current protoreflect.Message) {
 	current.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
-		case s.newer(f):
-			if !next.Has(f) {
-				next.Set(f, v)
-			}
+		case s.newer(f) && !next.Has(f):
+			next.Set(f, v)
 		case f.IsMap() || f.Message() == nil || !next.Has(f):
 		case f.IsList():
 			s.keepInList(next.Mutable(f).List(), v.List())

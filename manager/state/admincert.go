@@ -8,9 +8,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// AccessLevel is the feature level from which on admin certificates have records, and log entries an Origin.
-const AccessLevel = 3
-
 // expiredCertsKept is the minimum time for which the record of an expired certificate is kept.
 const expiredCertsKept = 30 * 24 * time.Hour
 

@@ -82,8 +82,9 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 func (x *tx) checkOnHost(s swarmnet.ServiceSpec) *Rejection {
 	why := ""
 	switch {
-	case x.s.Level() < namesLevel:
-		return reject(FailedPrecondition, "%v", needsLevel("a service on network host", namesLevel, x.s.Level()))
+	case x.s.Level() < swarmnet.NamesLevel:
+		err := needsLevel("a service on network host", swarmnet.NamesLevel, x.s.Level())
+		return reject(FailedPrecondition, "%v", err)
 	case len(s.Networks) > 1:
 		why = "cannot be combined with another: it is all or nothing"
 	case len(s.Ports) > 0:

@@ -30,7 +30,7 @@ func (c OpenSession) apply(x *tx) *Rejection {
 // rejectTooNew ends the tasks that a downgraded node would start without some of their settings. Running tasks keep
 // theirs.
 func (x *tx) rejectTooNew(n swarmnet.Node) {
-	if x.s.Level() < 3 || n.Description.FeatureLevel >= x.s.Level() {
+	if x.s.Level() < swarmnet.ConfinementLevel || n.Description.FeatureLevel >= x.s.Level() {
 		return
 	}
 	for _, t := range slices.Collect(x.s.TasksByNode(n.ID)) {

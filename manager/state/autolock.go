@@ -27,9 +27,6 @@ func (c SetUnlockKey) apply(x *tx) *Rejection {
 	return nil
 }
 
-// AutolockLevel is the feature level that autolock needs.
-const AutolockLevel = 3
-
 // managerStopped reports whether a node's manager is locked or damaged. The node may be ready, but it does not vote.
 func (x *tx) managerStopped(n swarmnet.Node) bool {
 	return x.s.Level() >= AutolockLevel &&

@@ -29,7 +29,7 @@ func cannotEncrypt(n swarmnet.Node) string {
 	switch {
 	case n.Description.CanEncrypt():
 		return ""
-	case n.Description.FeatureLevel < 3:
+	case n.Description.FeatureLevel < swarmnet.EncryptionLevel:
 		return "its swarmnet is too old for encrypted networks"
 	}
 	return "it has no WireGuard for encrypted networks, see `swarmnet doctor` there"

@@ -8,8 +8,16 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// These feature levels are those of the table in package swarmnet.
+const (
+	SpecLevel     = swarmnet.SpecLevel
+	AccessLevel   = swarmnet.AccessLevel
+	AutolockLevel = swarmnet.AutolockLevel
 )
 
 // ErrLevel reports that a command contains something that older managers of the cluster cannot store.

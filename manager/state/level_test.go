@@ -21,11 +21,23 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// TestStoredFieldsHaveALevel compares the stored messages with those of level 1, in proto/baseline.binpb. Managers of
-// that level lose fields that they do not know, and stop at an unknown command or enum value. Everything newer must
-// therefore have a level.
+// TestStoredFieldsHaveALevel compares the stored messages with those of each release. Its managers lose fields that
+// they do not know, and stop at an unknown command or enum value. Everything newer must therefore have a higher level.
 func TestStoredFieldsHaveALevel(t *testing.T) {
-	data, err := os.ReadFile("../../proto/baseline.binpb")
+	t.Run("release of level 1", func(t *testing.T) { compareWithRelease(t, "baseline.binpb", 1) })
+	t.Run("release of level 3", func(t *testing.T) { compareWithRelease(t, "baseline-3.binpb", 3) })
+}
+
+// levelOptions returns the options of a field or enum value that decide when it is stored.
+func levelOptions(d protoreflect.Descriptor) (level uint32, leftOut bool) {
+	if f, ok := d.(protoreflect.FieldDescriptor); ok {
+		return fieldLevel(f)
+	}
+	return valueLevel(d.(protoreflect.EnumValueDescriptor)), false
+}
+
+func compareWithRelease(t *testing.T, baseline string, released uint32) {
+	data, err := os.ReadFile("../../proto/" + baseline)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,12 +53,21 @@ func TestStoredFieldsHaveALevel(t *testing.T) {
 		_, err := base.FindDescriptorByName(name)
 		return err == nil
 	}
-	check := func(name protoreflect.FullName, level uint32) {
+	check := func(d protoreflect.Descriptor) {
+		name := d.FullName()
+		level, leftOut := levelOptions(d)
+		if was, err := base.FindDescriptorByName(name); err == nil {
+			if wasLevel, wasLeftOut := levelOptions(was); level != wasLevel || leftOut != wasLeftOut {
+				t.Errorf("%s is released with level %d and left_out %t: keep both", name, wasLevel, wasLeftOut)
+			}
+			return
+		}
 		switch {
-		case old(name) && level != 0:
-			t.Errorf("%s has a level, and managers of level 1 know it", name)
-		case !old(name) && (level == 0 || level > version.FeatureLevel):
-			t.Errorf("%s is new, and needs a level from 1 to %d: docs/changing.md says how", name, version.FeatureLevel)
+		case level > version.FeatureLevel:
+			t.Errorf("%s has level %d: raise version.FeatureLevel to it", name, level)
+		case level == 0 && !old(d.Parent().FullName()): // the field that contains its message or enum has the level
+		case level <= released && name != "swarmnet.v1.Command.raise_level": // it ends level 1
+			t.Errorf("%s is new, and needs a level above %d: docs/changing.md says how", name, released)
 		}
 	}
 	seen := map[protoreflect.FullName]bool{}
@@ -58,13 +79,10 @@ func TestStoredFieldsHaveALevel(t *testing.T) {
 		seen[m.FullName()] = true
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
-			level, _ := fieldLevel(f)
-			if old(m.FullName()) { // otherwise the field that contains this message has the level
-				check(f.FullName(), level)
-			}
-			if e := f.Enum(); e != nil && old(e.FullName()) {
+			check(f)
+			if e := f.Enum(); e != nil {
 				for j := range e.Values().Len() {
-					check(e.Values().Get(j).FullName(), valueLevel(e.Values().Get(j)))
+					check(e.Values().Get(j))
 				}
 			}
 			if f.Message() != nil {

@@ -6,13 +6,9 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// namesLevel is the feature level from which placeholders are replaced, services may use the network host, and names
-// must differ in more than case.
-const namesLevel = 3
-
 // checkCase refuses a name if an index has it in another case, because DNS would answer for both (RFC 4343).
 func (x *tx) checkCase(index int, kind, name string) *Rejection {
-	if x.s.Level() < namesLevel {
+	if x.s.Level() < swarmnet.NamesLevel {
 		return nil
 	}
 	for other := range x.s.index[index].prefix("") {
@@ -25,15 +21,15 @@ func (x *tx) checkCase(index int, kind, name string) *Rejection {
 
 // CheckPlaceholders refuses a spec with placeholders while some managers would not replace them.
 func (s *State) CheckPlaceholders(t swarmnet.TaskSpec) *Rejection {
-	if s.Level() < namesLevel && t.HasPlaceholders() {
-		return reject(FailedPrecondition, "%v", needsLevel("a placeholder", namesLevel, s.Level()))
+	if s.Level() < swarmnet.NamesLevel && t.HasPlaceholders() {
+		return reject(FailedPrecondition, "%v", needsLevel("a placeholder", swarmnet.NamesLevel, s.Level()))
 	}
 	return nil
 }
 
 // Expanded returns a task as its node runs it, with the placeholders replaced.
 func (s *State) Expanded(t swarmnet.Task) swarmnet.Task {
-	if n, ok := s.Node(t.Node); ok && s.Level() >= namesLevel {
+	if n, ok := s.Node(t.Node); ok && s.Level() >= swarmnet.NamesLevel {
 		t.Spec = t.SpecOn(n)
 	}
 	return t

@@ -6,7 +6,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// Below namesLevel, a command has the same outcome as on older managers.
+// Below swarmnet.NamesLevel, a command has the same outcome as on older managers.
 func TestNamesFollowTheLevel(t *testing.T) {
 	service := func(name, hostname string, on ...swarmnet.NetworkAttachment) Command {
 		return CreateService{swarmnet.Service{ID: id[swarmnet.ServiceID](name), Spec: swarmnet.ServiceSpec{
@@ -14,10 +14,10 @@ func TestNamesFollowTheLevel(t *testing.T) {
 		}}}
 	}
 	old := populated(t)
-	raised := apply(t, old, RaiseLevel{namesLevel})
+	raised := apply(t, old, RaiseLevel{swarmnet.NamesLevel})
 	network := swarmnet.Network{ID: id[swarmnet.NetworkID]("App"), Spec: swarmnet.NetworkSpec{Name: "App", Driver: "overlay"}}
 	for _, c := range []Command{service("WEB", ""), CreateNetwork{network}} {
-		apply(t, old, c, RaiseLevel{namesLevel})
+		apply(t, old, c, RaiseLevel{swarmnet.NamesLevel})
 		refused(t, raised, epoch, c, AlreadyExists, "DNS cannot tell")
 	}
 	host := swarmnet.NetworkAttachment{Network: swarmnet.PredefinedNetworkID(swarmnet.DriverHost)}

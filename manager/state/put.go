@@ -24,9 +24,6 @@ func valueOf[T any](it *item[T]) (v T) {
 	return v
 }
 
-// SpecLevel is the feature level from which on SpecUpdated is recorded.
-const SpecLevel = 2
-
 // specUpdated returns the revision in which the spec of a stamped object was last changed. meta and updated are those
 // of the stored object, and same tells whether it has the same spec.
 func (x *tx) specUpdated(same bool, updated uint64, meta swarmnet.Meta) uint64 {

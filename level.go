@@ -1,0 +1,46 @@
+package swarmnet
+
+// This table has the feature level of each feature that code asks for by name. Fields and commands have theirs in the
+// proto files. The levels up to 3 are released, so they never change.
+const (
+	// SpecLevel is the level from which SpecUpdated is recorded.
+	SpecLevel = 2
+
+	// AccessLevel is the level from which admin certificates have records, and log entries have an origin.
+	AccessLevel = 3
+	// AutolockLevel is the level that autolock needs.
+	AutolockLevel = 3
+	// ConfinementLevel is the level from which tasks have limits, privileges and mounts, and nodes report resources.
+	ConfinementLevel = 3
+	// DockerLevel is the level from which managers list the attachable networks and rename sandboxes.
+	DockerLevel = 3
+	// EncryptionLevel is the level of encrypted networks.
+	EncryptionLevel = 3
+	// GossipKeyLevel is the level from which gossip keys are replaced, and nodes fetch them from each other.
+	GossipKeyLevel = 3
+	// LimitedTokenLevel is the level of join tokens with an end or a number of uses.
+	LimitedTokenLevel = 3
+	// NamesLevel is the level from which placeholders are replaced, services may use the network host, and names
+	// must differ in more than case.
+	NamesLevel = 3
+	// PolicyLevel is the level that a cluster, and the node of each task, need for ServiceSpec.AllowFrom.
+	PolicyLevel = 3
+	// RootRotationLevel is the level from which nodes can change their root.
+	RootRotationLevel = 3
+	// SealedLevel is the level from which a node encrypts the assignments on its disk.
+	SealedLevel = 3
+)
+
+// AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower
+// level would ignore some of its settings.
+func (t Task) AgentLevel() uint32 {
+	if OnHost(t.Networks) {
+		return max(NamesLevel, t.fieldLevel())
+	}
+	return t.fieldLevel()
+}
+
+func isSet[T comparable](v T) bool {
+	var zero T
+	return v != zero
+}
