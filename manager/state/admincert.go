@@ -37,15 +37,7 @@ func (s *State) AdminCert(id string) (swarmnet.AdminCert, bool) {
 }
 
 // AdminCerts iterates over the records of admin certificates, ordered by id.
-func (s *State) AdminCerts() iter.Seq[swarmnet.AdminCert] {
-	return func(yield func(swarmnet.AdminCert) bool) {
-		for _, it := range s.adminCerts.all() {
-			if !yield(it.v) {
-				return
-			}
-		}
-	}
-}
+func (s *State) AdminCerts() iter.Seq[swarmnet.AdminCert] { return values(&s.adminCerts) }
 
 // revoked reports whether an entry comes from a revoked certificate. The manager that has proposed the entry may not
 // have known about the revocation yet.
@@ -67,11 +59,11 @@ func (c CreateAdminCert) apply(x *tx) *Rejection {
 	}
 	for _, old := range slices.Collect(x.s.AdminCerts()) {
 		if x.m.At.Sub(old.Expires) > expiredCertsKept {
-			x.deleteAdminCert(old.ID)
+			remove[swarmnet.AdminCert](x, old.ID)
 		}
 	}
 	v.IssuedBy = x.m.Actor
-	x.putAdminCert(v)
+	put(x, v)
 	return nil
 }
 
@@ -90,7 +82,7 @@ func (c RevokeAdminCerts) apply(x *tx) *Rejection {
 	for _, v := range certs {
 		if !v.Revoked {
 			v.Revoked = true
-			x.putAdminCert(v)
+			put(x, v)
 		}
 	}
 	return nil
@@ -99,7 +91,7 @@ func (c RevokeAdminCerts) apply(x *tx) *Rejection {
 func (RevokeUnlistedCerts) apply(x *tx) *Rejection {
 	if v := x.s.cluster.v; !v.UnlistedCertsRevoked {
 		v.UnlistedCertsRevoked = true
-		x.putCluster(v)
+		put(x, v)
 	}
 	return nil
 }

@@ -53,8 +53,8 @@ func (c CreateAttachment) apply(x *tx) *Rejection {
 		return r
 	}
 	t.Networks = append(slices.Clip(t.Networks), c.Attachment)
-	x.putTask(t)
-	x.putEndpoint(e)
+	put(x, t)
+	put(x, e)
 	x.enrol(t)
 	x.result.ID = string(e.ID)
 	return nil
@@ -104,10 +104,10 @@ func (c CreateAttachment) acceptRepeated(x *tx, t swarmnet.Task, n swarmnet.Netw
 				t.Networks[i].Aliases = e.Aliases
 			}
 		}
-		x.putEndpoint(e)
+		put(x, e)
 	}
 	if was, _ := x.s.Task(t.ID); was.Member != t.Member || c.Rename {
-		x.putTask(t)
+		put(x, t)
 		x.enrol(t)
 	}
 	x.result.ID = string(e.ID)
@@ -205,11 +205,11 @@ func (x *tx) detach(t swarmnet.Task, network swarmnet.NetworkID) {
 	}
 	for _, e := range x.s.endpointsOf(t.ID) {
 		if gone(e.Network) {
-			x.deleteEndpoint(e.ID)
+			remove[swarmnet.Endpoint](x, e.ID)
 		}
 	}
 	if t.Networks = left; len(left) == 0 {
-		x.deleteTask(t.ID)
+		remove[swarmnet.Task](x, t.ID)
 		return
 	}
 	// It was drained for this detach. It accepts connections again through its other networks.
@@ -217,7 +217,7 @@ func (x *tx) detach(t swarmnet.Task, network swarmnet.NetworkID) {
 		t = x.balanced(t)
 		t.Desired = swarmnet.DesireRunning
 	}
-	x.putTask(t)
+	put(x, t)
 	x.enrol(t)
 }
 

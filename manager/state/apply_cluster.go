@@ -19,7 +19,7 @@ func (c CreateCluster) apply(x *tx) *Rejection {
 	if err := c.Cluster.Spec.Validate(); err != nil {
 		return invalid(err)
 	}
-	x.putCluster(c.Cluster)
+	put(x, c.Cluster)
 	x.result.ID = string(c.Cluster.ID)
 	return nil
 }
@@ -42,7 +42,7 @@ func (c UpdateCluster) apply(x *tx) *Rejection {
 		v.GossipKeyCreated = time.Time{}
 	}
 	v.Spec = c.Spec
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }
 
@@ -54,7 +54,7 @@ func (c SetTokens) apply(x *tx) *Rejection {
 	}
 	v := x.s.cluster.v
 	v.Tokens = c.Tokens
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }
 
@@ -73,6 +73,6 @@ func (x *tx) putGossipKeys(v swarmnet.Cluster, keys []swarmnet.GossipKey) *Rejec
 		}
 	}
 	v.GossipKeys = keys
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }

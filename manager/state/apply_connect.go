@@ -36,8 +36,8 @@ func (c CreateAttachment) connect(x *tx, t swarmnet.Task, n swarmnet.Network) *R
 		return r
 	}
 	t.Connected = append(slices.Clip(t.Connected), c.Attachment)
-	x.putTask(t)
-	x.putEndpoint(e)
+	put(x, t)
+	put(x, e)
 	x.result.ID = string(e.ID)
 	return nil
 }
@@ -50,12 +50,12 @@ func (x *tx) disconnect(t swarmnet.Task, network swarmnet.NetworkID) *Rejection 
 	}
 	for _, e := range x.s.endpointsOf(t.ID) {
 		if e.Network == network {
-			x.deleteEndpoint(e.ID)
+			remove[swarmnet.Endpoint](x, e.ID)
 		}
 	}
 	if t.Connected = left; len(left) == 0 {
 		t.Connected = nil
 	}
-	x.putTask(t)
+	put(x, t)
 	return nil
 }

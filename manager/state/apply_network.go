@@ -58,7 +58,7 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 	if err := cluster.Spec.Encryption.Validate(cluster.Spec.DataPathPort); err != nil && n.Encrypted {
 		return invalid(err)
 	}
-	x.putNetwork(n)
+	put(x, n)
 	x.result.ID = string(n.ID)
 	return nil
 }
@@ -140,7 +140,7 @@ func (c AllocateNetwork) apply(x *tx) *Rejection {
 		}
 	}
 	n.VNI, n.Subnets = c.VNI, c.Subnets
-	x.putNetwork(n)
+	put(x, n)
 	return nil
 }
 
@@ -155,7 +155,7 @@ func (c RemoveNetwork) apply(x *tx) *Rejection {
 	if n.Spec.Ingress {
 		x.clearIngress()
 	}
-	x.deleteNetwork(n.ID)
+	remove[swarmnet.Network](x, n.ID)
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (x *tx) clearIngress() {
 	}
 	for _, n := range nodes {
 		n.Ingress = nil
-		x.putNode(n)
+		put(x, n)
 	}
 }
 

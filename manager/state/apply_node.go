@@ -34,7 +34,7 @@ func (c CreateNode) apply(x *tx) *Rejection {
 	}
 	n.Epoch, n.RaftID, n.Ingress = 0, 0, nil
 	n.Status = swarmnet.NodeStatus{Since: x.m.At}
-	x.putNode(n)
+	put(x, n)
 	x.result.ID = string(n.ID)
 	return nil
 }
@@ -92,7 +92,7 @@ func (c UpdateNode) apply(x *tx) *Rejection {
 		}
 	}
 	n.Spec = c.Spec
-	x.putNode(n)
+	put(x, n)
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (c SetNodeRole) apply(x *tx) *Rejection {
 	}
 	if n.Role != c.Role {
 		n.Role = c.Role
-		x.putNode(n)
+		put(x, n)
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (c SetNodeCert) apply(x *tx) *Rejection {
 	}
 	if n.Role != c.Role || n.CertSerial != c.Serial || n.RootStage != c.RootStage {
 		n.Role, n.CertSerial, n.RootStage = c.Role, c.Serial, c.RootStage
-		x.putNode(n)
+		put(x, n)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (c AssignRaftID) apply(x *tx) *Rejection {
 		x.write()
 		n.RaftID = x.s.nextRaftID
 		x.s.nextRaftID++
-		x.putNode(n)
+		put(x, n)
 	}
 	x.result.RaftID = n.RaftID
 	return nil
@@ -189,7 +189,7 @@ func (c SetRaftID) apply(x *tx) *Rejection {
 		return nil
 	}
 	n.RaftID = c.RaftID
-	x.putNode(n)
+	put(x, n)
 	x.s.nextRaftID = max(x.s.nextRaftID, c.RaftID+1)
 	return nil
 }
@@ -201,7 +201,7 @@ func (c ClearRaftID) apply(x *tx) *Rejection {
 	}
 	if n.RaftID != 0 {
 		n.RaftID = 0
-		x.putNode(n)
+		put(x, n)
 	}
 	return nil
 }
@@ -220,7 +220,7 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 	for _, t := range x.standalone(n.ID) {
 		x.detach(t, "")
 	}
-	x.deleteNode(n.ID)
+	remove[swarmnet.Node](x, n.ID)
 	x.rotateTunnelKeys()
 	x.expireGossipKeys()
 	return nil

@@ -19,10 +19,10 @@ func (c BeginRootRotation) apply(x *tx) *Rejection {
 		}
 	}
 	v.CA, v.Tokens = c.CA, c.Tokens
-	x.putCluster(v)
+	put(x, v)
 	if own, ok := value(&x.s.adminCerts, x.m.Origin.Cert); ok { // the new root has signed the caller's certificate
 		own.Root = c.CA.Digest
-		x.putAdminCert(own)
+		put(x, own)
 	}
 	return nil
 }
@@ -30,7 +30,7 @@ func (c BeginRootRotation) apply(x *tx) *Rejection {
 func (c EndRootRotation) apply(x *tx) *Rejection {
 	if v := x.s.cluster.v; v.CA.Rotating() && v.CA.Stage == c.Stage {
 		v.CA.Stage++
-		x.putCluster(v)
+		put(x, v)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func (c CreateService) apply(x *tx) *Rejection {
 	if r := x.checkCase(byServiceName, "service", v.Spec.Name); r != nil {
 		return r
 	}
-	x.putService(v)
+	put(x, v)
 	x.result.ID = string(v.ID)
 	return nil
 }
@@ -172,7 +172,7 @@ func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swa
 	v.Spec = spec
 	v.SpecVersion++
 	v.Ports = slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !wants(spec, p) })
-	x.putService(v)
+	put(x, v)
 	for _, t := range x.s.members(v.ID) {
 		x.enrol(t)
 	}
@@ -218,7 +218,7 @@ func (c RemoveService) apply(x *tx) *Rejection {
 	}
 	if !v.Removing {
 		v.Removing = true
-		x.putService(v)
+		put(x, v)
 	}
 	return nil
 }
@@ -257,7 +257,7 @@ func (c AllocateService) apply(x *tx) *Rejection {
 		return r
 	}
 	v.VIPs, v.Ports, v.Allocated = c.VIPs, c.Ports, c.Version
-	x.putService(v)
+	put(x, v)
 	return nil
 }
 
@@ -276,7 +276,7 @@ func (c ForgetService) apply(x *tx) *Rejection {
 		}
 		return reject(FailedPrecondition, "service %s still has task %s", v.Spec.Name, t.Name())
 	}
-	x.deleteService(c.ID)
+	remove[swarmnet.Service](x, c.ID)
 	for _, t := range members { // they continue as sandboxes without a service
 		x.enrol(t)
 	}
@@ -295,7 +295,7 @@ func (c SetUpdateStatus) apply(x *tx) *Rejection {
 	}
 	if v.Update != c.Status {
 		v.Update = c.Status
-		x.putService(v)
+		put(x, v)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (c OpenSession) apply(x *tx) *Rejection {
 		n.Applied = 0                     // the agent may have started with an older assignment set
 		n.Degraded, n.Failures = nil, nil // the agent reports these again after a start
 	}
-	x.putNode(n)
+	put(x, n)
 	x.rejectTooNew(n)
 	x.endUnencrypted(n)
 	x.endUnfiltered(n)
@@ -57,7 +57,7 @@ func (c Acknowledge) apply(x *tx) *Rejection {
 		return reject(InvalidArgument, "node %s cannot have revision %d in force: this is %d", n.Name(), c.Revision, x.s.revision)
 	}
 	n.Applied = c.Revision
-	x.putNodeAsIs(n)
+	putAsIs(x, n)
 	return nil
 }
 
@@ -70,7 +70,7 @@ func (c CloseSession) apply(x *tx) *Rejection {
 		return nil
 	}
 	n.Status = swarmnet.NodeStatus{State: swarmnet.NodeDisconnected, Since: x.m.At, Message: "its session with the managers ended"}
-	x.putNode(n)
+	put(x, n)
 	return nil
 }
 
@@ -93,7 +93,7 @@ func (c ReportPorts) apply(x *tx) *Rejection {
 		return nil // from an earlier start of the agent, or unchanged
 	}
 	n.Degraded, n.Failures = c.Ports, c.Failures
-	x.putNode(n)
+	put(x, n)
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (c MarkNodeDown) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "node %s was heard of meanwhile", n.Name())
 	}
 	n.Status = swarmnet.NodeStatus{State: swarmnet.NodeDown, Since: x.m.At, Message: "not heard of for too long"}
-	x.putNode(n)
+	put(x, n)
 	x.endTasksOf(n, "its node is down")
 	return nil
 }
@@ -140,7 +140,7 @@ func (c AllocateNodeIngress) apply(x *tx) *Rejection {
 		return r
 	}
 	n.Ingress = c.Addrs
-	x.putNode(n)
+	put(x, n)
 	return nil
 }
 

@@ -50,7 +50,7 @@ func (c CreateTask) apply(x *tx) *Rejection {
 	t.ServiceName = v.Spec.Name
 	t.Spec = shared(t, v)
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskNew, At: x.m.At}
-	x.putTask(t)
+	put(x, t)
 	x.result.ID = string(t.ID)
 	return nil
 }
@@ -84,11 +84,11 @@ func (c AllocateTask) apply(x *tx) *Rejection {
 	}
 	for _, e := range c.Endpoints {
 		e.Service, e.Node = t.Service, ""
-		x.putEndpoint(e)
+		put(x, e)
 	}
 	t.Ports = v.Ports
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskPending, At: x.m.At}
-	x.putTask(t)
+	put(x, t)
 	return nil
 }
 
@@ -150,10 +150,10 @@ func (c AssignTask) apply(x *tx) *Rejection {
 	}
 	t.Node = n.ID
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: x.m.At}
-	x.putTask(t)
+	put(x, t)
 	for _, e := range x.s.endpointsOf(t.ID) {
 		e.Node = n.ID
-		x.putEndpoint(e)
+		put(x, e)
 	}
 	return nil
 }
@@ -240,7 +240,7 @@ func (c SetDesired) apply(x *tx) *Rejection {
 		x.endTask(t)
 		return nil
 	}
-	x.putTask(t)
+	put(x, t)
 	return nil
 }
 
@@ -270,7 +270,7 @@ func (c UpdateTaskStatus) apply(x *tx) *Rejection {
 		x.endTask(t)
 		return nil
 	}
-	x.putTask(t)
+	put(x, t)
 	return nil
 }
 
@@ -283,9 +283,9 @@ func (x *tx) balanced(t swarmnet.Task) swarmnet.Task {
 
 // endTask stores a task that has ended, and frees its addresses.
 func (x *tx) endTask(t swarmnet.Task) {
-	x.putTask(t)
+	put(x, t)
 	for _, e := range x.s.endpointsOf(t.ID) {
-		x.deleteEndpoint(e.ID)
+		remove[swarmnet.Endpoint](x, e.ID)
 	}
 }
 
@@ -296,7 +296,7 @@ func (c SetTaskMessage) apply(x *tx) *Rejection {
 	}
 	if t.Status.State < swarmnet.TaskAssigned && t.Status.Message != c.Message {
 		t.Status.Message = c.Message
-		x.putTask(t)
+		put(x, t)
 	}
 	return nil
 }
@@ -312,8 +312,8 @@ func (c RemoveTask) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "task %s is %s: stop it first", t.Name(), t.Status.State)
 	}
 	for _, e := range x.s.endpointsOf(t.ID) {
-		x.deleteEndpoint(e.ID)
+		remove[swarmnet.Endpoint](x, e.ID)
 	}
-	x.deleteTask(t.ID)
+	remove[swarmnet.Task](x, t.ID)
 	return nil
 }

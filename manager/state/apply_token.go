@@ -26,7 +26,7 @@ func (c CreateToken) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "at most %d join tokens can be valid at a time: remove one first", maxTokens)
 	}
 	v.LimitedTokens = append(kept, c.Token)
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }
 
@@ -46,7 +46,7 @@ func (c RemoveToken) apply(x *tx) *Rejection {
 	}
 	v := x.s.cluster.v
 	v.LimitedTokens = slices.Concat(v.LimitedTokens[:i], v.LimitedTokens[i+1:])
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }
 
@@ -64,7 +64,7 @@ func (c UseToken) apply(x *tx) *Rejection {
 	}
 	v.LimitedTokens = slices.Clone(v.LimitedTokens)
 	v.LimitedTokens[i].Uses++
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }
 

@@ -23,7 +23,7 @@ func (c SetUnlockKey) apply(x *tx) *Rejection {
 	if v.Autolock = c.Key != ""; v.Autolock {
 		v.UnlockKeys = append([]string{c.Key}, v.UnlockKeys[:min(len(v.UnlockKeys), maxFormerKeys)]...)
 	}
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }
 

@@ -8,22 +8,9 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// Object is a swarmnet.Cluster, Node, Network, Service, Task, Endpoint or AdminCert, by value. It must not be modified,
-// because its contents are shared.
+// Object is an object of a stored kind, such as a swarmnet.Node, by value. It must not be modified, because its
+// contents are shared.
 type Object any
-
-// Kind is the type of an object.
-type Kind string
-
-const (
-	KindCluster   Kind = "cluster"
-	KindNode      Kind = "node"
-	KindNetwork   Kind = "network"
-	KindService   Kind = "service"
-	KindTask      Kind = "task"
-	KindEndpoint  Kind = "endpoint"
-	KindAdminCert Kind = "admin-cert"
-)
 
 // Change is one object that a command created, updated or removed.
 type Change struct {
@@ -110,24 +97,4 @@ func (e Event) Size() int {
 		}
 	}
 	return n
-}
-
-func describe(o Object) (k Kind, id, name string) {
-	switch o := o.(type) {
-	case swarmnet.Cluster:
-		return KindCluster, string(o.ID), ""
-	case swarmnet.Node:
-		return KindNode, string(o.ID), o.Name()
-	case swarmnet.Network:
-		return KindNetwork, string(o.ID), o.Spec.Name
-	case swarmnet.Service:
-		return KindService, string(o.ID), o.Spec.Name
-	case swarmnet.Task:
-		return KindTask, string(o.ID), o.Name()
-	case swarmnet.Endpoint:
-		return KindEndpoint, string(o.ID), swarmnet.ShortID(o.ID)
-	case swarmnet.AdminCert:
-		return KindAdminCert, o.ID, o.Name
-	}
-	return "", "", ""
 }

@@ -22,20 +22,8 @@ func (s *State) Check() error {
 		}
 		want[i][k] = v
 	}
-	for v := range s.Networks() {
-		networkEntries(v, out)
-	}
-	for v := range s.Nodes() {
-		s.nodeEntries(v, out)
-	}
-	for v := range s.Services() {
-		serviceEntries(v, out)
-	}
-	for v := range s.Tasks() {
-		taskEntries(v, out)
-	}
-	for v := range s.Endpoints() {
-		endpointEntries(v, out)
+	for _, k := range kinds {
+		k.allEntries(s, out)
 	}
 	if clash != nil {
 		return clash

@@ -82,7 +82,7 @@ func (x *tx) changeEncryption(spec swarmnet.ClusterSpec) *Rejection {
 	for _, n := range slices.Collect(x.s.Networks()) {
 		if !n.Spec.Encrypted {
 			n.Encrypted = all
-			x.putNetwork(n)
+			put(x, n)
 		}
 	}
 	return nil
@@ -93,6 +93,6 @@ func (x *tx) rotateTunnelKeys() {
 	if x.s.Encrypts() {
 		c := x.s.cluster.v
 		c.Spec.Encryption.KeyGeneration++
-		x.putCluster(c)
+		put(x, c)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // FieldChange is a setting with its values before and after a change. An absent value is empty.
@@ -22,25 +23,22 @@ const (
 
 // fields returns the settings that a change has set. It uses reflection, so that new fields of specs need no code here.
 func (c Change) fields() []FieldChange {
+	if c.After == nil {
+		return nil
+	}
 	d := fieldDiff{created: c.Before == nil}
-	switch after := c.After.(type) {
-	case swarmnet.Cluster:
-		if !d.created {
-			d.cluster(reflect.ValueOf(c.Before), reflect.ValueOf(c.After))
+	before, after := reflect.ValueOf(c.Before), reflect.ValueOf(c.After)
+	if d.created {
+		before = reflect.Zero(after.Type())
+	} else if after.Type() == reflect.TypeFor[swarmnet.Cluster]() {
+		d.cluster(before, after)
+	}
+	for _, name := range kindByType[after.Type()].shown() {
+		f, _ := after.Type().FieldByName(name)
+		if name == "Spec" { // its fields are shown without it
+			name = ""
 		}
-	case swarmnet.Node:
-		before, _ := c.Before.(swarmnet.Node)
-		d.values("", before.Spec, after.Spec)
-	case swarmnet.Network:
-		before, _ := c.Before.(swarmnet.Network)
-		d.values("", before.Spec, after.Spec)
-	case swarmnet.Service:
-		before, _ := c.Before.(swarmnet.Service)
-		d.values("", before.Spec, after.Spec)
-		d.values("Removing", before.Removing, after.Removing)
-	case swarmnet.AdminCert:
-		before, _ := c.Before.(swarmnet.AdminCert)
-		d.values("Revoked", before.Revoked, after.Revoked)
+		d.field(name, before, after, f.Index[0])
 	}
 	return d.limited()
 }
@@ -109,14 +107,21 @@ func (d *fieldDiff) cluster(a, b reflect.Value) {
 	}
 }
 
-func (d *fieldDiff) values(path string, a, b any) {
-	d.compare(path, reflect.ValueOf(a), reflect.ValueOf(b))
+// field compares the i-th field of two structs, and hides it if it is secret.
+func (d *fieldDiff) field(path string, a, b reflect.Value, i int) {
+	x, y := a.Field(i), b.Field(i)
+	switch secrecy := secretFields[structField{a.Type(), i}]; {
+	case secrecy == pb.Secrecy_SECRECY_UNSPECIFIED:
+		d.compare(path, x, y)
+	case secrecy == pb.Secrecy_SECRECY_VALUES:
+		d.keys(path, variables(x), variables(y), func(string) string { return swarmnet.Hidden })
+	case !reflect.DeepEqual(x.Interface(), y.Interface()):
+		d.add(path, swarmnet.Hidden, swarmnet.Hidden)
+	}
 }
 
 func (d *fieldDiff) compare(path string, a, b reflect.Value) {
 	switch t := a.Type(); {
-	case path == "Task.Env":
-		d.keys(path, variables(a), variables(b), func(string) string { return swarmnet.Hidden })
 	case t == reflect.TypeFor[map[string]string]():
 		d.keys(path, a.Interface().(map[string]string), b.Interface().(map[string]string), quoteEmpty)
 	case t.Kind() == reflect.Pointer && hasSettings(t.Elem()):
@@ -126,12 +131,13 @@ func (d *fieldDiff) compare(path string, a, b reflect.Value) {
 			path += "."
 		}
 		for i := range t.NumField() {
-			if x, y := a.Field(i), b.Field(i); !plainlyEqual(x, y) {
-				d.compare(path+t.Field(i).Name, x, y)
+			if !plainlyEqual(a.Field(i), b.Field(i)) {
+				d.field(path+t.Field(i).Name, a, b, i)
 			}
 		}
 	case !reflect.DeepEqual(a.Interface(), b.Interface()):
-		if x, y := fieldText(a), fieldText(b); x != y {
+		// Equal texts may hide different secrets.
+		if x, y := fieldText(a), fieldText(b); x != y || strings.Contains(x, "="+swarmnet.Hidden) {
 			d.add(path, x, y)
 		}
 	}
@@ -226,7 +232,11 @@ func fieldText(v reflect.Value) string {
 		return "[" + strings.Join(parts, " ") + "]"
 	case hasSettings(v.Type()):
 		for f, e := range v.Fields() {
-			if !e.IsZero() {
+			switch {
+			case e.IsZero():
+			case secretFields[structField{v.Type(), f.Index[0]}] != pb.Secrecy_SECRECY_UNSPECIFIED:
+				parts = append(parts, f.Name+"="+swarmnet.Hidden)
+			default:
 				parts = append(parts, f.Name+"="+fieldText(e))
 			}
 		}

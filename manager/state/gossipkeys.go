@@ -32,6 +32,6 @@ func (c AdvanceGossipKeys) apply(x *tx) *Rejection {
 func (x *tx) expireGossipKeys() {
 	if v := x.s.cluster.v; !v.GossipKeyCreated.IsZero() {
 		v.GossipKeyCreated = time.Time{}
-		x.putCluster(v)
+		put(x, v)
 	}
 }

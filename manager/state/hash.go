@@ -5,9 +5,6 @@ import (
 	"encoding/binary"
 
 	"google.golang.org/protobuf/proto"
-
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // digest returns one summand of the state's hash.
@@ -26,29 +23,9 @@ func digestBytes(b []byte) uint64 {
 	return binary.BigEndian.Uint64(h[:8])
 }
 
-// digestObject hashes the encoding of an object. The encoding is only deterministic within one build of the program, so
-// only managers of the same version can compare their hashes.
-func digestObject(o Object) uint64 {
-	var m proto.Message
-	switch o := o.(type) {
-	case swarmnet.Cluster:
-		m = wire.ClusterToProto(o)
-	case swarmnet.Node:
-		m = wire.NodeToProto(o)
-	case swarmnet.Network:
-		m = wire.NetworkToProto(o)
-	case swarmnet.Service:
-		m = wire.ServiceToProto(o)
-	case swarmnet.Task:
-		m = wire.TaskToProto(o)
-	case swarmnet.Endpoint:
-		m = wire.EndpointToProto(o)
-	case swarmnet.AdminCert:
-		m = wire.AdminCertToProto(o)
-	default:
-		return 0
-	}
-	k, _, _ := describe(o)
+// digestMessage hashes the encoding of an object. The encoding is only deterministic within one build of the program,
+// so only managers of the same version can compare their hashes.
+func digestMessage(k Kind, m proto.Message) uint64 {
 	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte(k), m)
 	if err != nil {
 		return 0 // the converters make all text valid UTF-8, so nothing else can fail

@@ -33,7 +33,7 @@ const (
 
 type emit func(index int, key, value string)
 
-func (s *State) nodeEntries(n swarmnet.Node, out emit) {
+func nodeEntries(s *State, n swarmnet.Node, out emit) {
 	out(byNodeName, join(n.Name(), n.ID), "")
 	if n.Index != 0 {
 		out(byNodeIndex, be16(n.Index), string(n.ID))
@@ -45,7 +45,7 @@ func (s *State) nodeEntries(n swarmnet.Node, out emit) {
 	}
 }
 
-func networkEntries(n swarmnet.Network, out emit) {
+func networkEntries(_ *State, n swarmnet.Network, out emit) {
 	out(byNetworkName, n.Spec.Name, string(n.ID))
 	vni := n.VNI
 	if vni == 0 {
@@ -62,7 +62,7 @@ func networkEntries(n swarmnet.Network, out emit) {
 	}
 }
 
-func serviceEntries(v swarmnet.Service, out emit) {
+func serviceEntries(_ *State, v swarmnet.Service, out emit) {
 	for _, vip := range v.VIPs {
 		out(byHolder, join(vip.Network, addrKey(vip.Addr)), holdVIP+string(v.ID))
 	}
@@ -88,7 +88,7 @@ func portKey(proto swarmnet.Protocol, port uint16) string {
 	return string([]byte{byte(proto)}) + be16(port)
 }
 
-func taskEntries(t swarmnet.Task, out emit) {
+func taskEntries(_ *State, t swarmnet.Task, out emit) {
 	out(byTaskService, slotPrefix(t.Service, t.Slot)+be64(t.Meta.Created)+sep+string(t.ID), "")
 	if t.Member != "" { // the service's tasks include it, too
 		out(byTaskService, slotPrefix(t.Member, 0)+be64(t.Meta.Created)+sep+string(t.ID), "")
@@ -122,7 +122,7 @@ func hostKey(a netip.Addr) string {
 
 func slotPrefix(s swarmnet.ServiceID, slot uint32) string { return string(s) + sep + be32(slot) }
 
-func endpointEntries(e swarmnet.Endpoint, out emit) {
+func endpointEntries(_ *State, e swarmnet.Endpoint, out emit) {
 	out(byEndpointNetwork, join(e.Network, e.ID), "")
 	out(byEndpointTask, join(e.Task, e.ID), "")
 	for _, p := range e.Addrs {

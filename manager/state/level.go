@@ -34,7 +34,7 @@ func (c RaiseLevel) apply(x *tx) *Rejection {
 	if c.Level > x.s.Level() {
 		v := x.s.cluster.v
 		v.FeatureLevel = c.Level
-		x.putCluster(v)
+		put(x, v)
 	}
 	return nil
 }

@@ -60,12 +60,12 @@ func (x *tx) enrol(t swarmnet.Task) {
 			e.Service, joined = v.ID, true
 		}
 		if e.Service != was.Service || e.DefaultRoute != was.DefaultRoute {
-			x.putEndpoint(e)
+			put(x, e)
 		}
 	}
 	if t.Member != "" && !joined {
 		t.Member, t.Desired = "", swarmnet.DesireRunning
-		x.putTask(t)
+		put(x, t)
 	}
 }
 
@@ -130,7 +130,7 @@ func (c DrainAttachment) apply(x *tx) *Rejection {
 	if t.Desired < swarmnet.DesireDraining {
 		t = x.balanced(t)
 		t.Desired = swarmnet.DesireDraining
-		x.putTask(t)
+		put(x, t)
 	}
 	return nil
 }
@@ -152,5 +152,5 @@ func (x *tx) report(t swarmnet.Task, st swarmnet.TaskStatus) {
 		}
 	}
 	t.Status = st
-	x.putTask(t)
+	put(x, t)
 }

@@ -37,7 +37,7 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 	x := begin(s, Meta{At: a.At, Actor: "recovery"})
 	x.s.revision += revisionGap
 	c.Epoch = max(c.Epoch+1, uint64(max(a.At.UnixMilli(), 0)))
-	x.putCluster(c)
+	put(x, c)
 	var out Successor
 	for n := range s.Nodes() {
 		if n.ID == a.Node.ID || n.Spec.Role != swarmnet.RoleManager && n.Role != swarmnet.RoleManager && n.RaftID == 0 {
@@ -45,7 +45,7 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 		}
 		out.Former = append(out.Former, n)
 		n.Spec.Role, n.Role, n.RaftID = swarmnet.RoleWorker, swarmnet.RoleWorker, 0
-		x.putNode(n)
+		put(x, n)
 	}
 	if _, known := s.Node(a.Node.ID); !known {
 		if r := x.do(CreateNode{Node: a.Node}); r.Err != nil {
@@ -56,7 +56,7 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 	out.RaftID = x.s.nextRaftID
 	x.s.nextRaftID++
 	n.Spec.Role, n.Role, n.RaftID = swarmnet.RoleManager, swarmnet.RoleManager, out.RaftID
-	x.putNode(n)
+	put(x, n)
 	out.State = x.commit()
 	return out, nil
 }

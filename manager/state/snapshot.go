@@ -10,14 +10,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // A snapshot is a stream of pb.SnapshotItem, each preceded by its length as an unsigned varint. The order is: the
-// header, the cluster, networks, other objects, freed addresses, applied entries, the footer. Networks precede the
-// objects that hold their addresses. The version in the header is the cluster's feature level.
+// header, the objects as in kinds, freed addresses, applied entries, the footer. The version in the header is the
+// cluster's feature level.
 
 const maxItem = 64 << 20 // bytes
 
@@ -63,26 +61,8 @@ func (i snapshot) WriteTo(out io.Writer) (int64, error) {
 	w := &itemWriter{w: bufio.NewWriterSize(out, 64<<10)}
 	w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Header{Header: &pb.SnapshotHeader{
 		Version: s.Level(), Revision: s.revision, NextRaftId: s.nextRaftID, Entries: s.lastSeq}}})
-	if c, ok := s.Cluster(); ok {
-		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Cluster{Cluster: wire.ClusterToProto(c)}})
-	}
-	for v := range s.Networks() {
-		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Network{Network: wire.NetworkToProto(v)}})
-	}
-	for v := range s.Nodes() {
-		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Node{Node: wire.NodeToProto(v)}})
-	}
-	for v := range s.Services() {
-		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Service{Service: wire.ServiceToProto(v)}})
-	}
-	for v := range s.Tasks() {
-		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Task{Task: wire.TaskToProto(v)}})
-	}
-	for v := range s.Endpoints() {
-		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Endpoint{Endpoint: wire.EndpointToProto(v)}})
-	}
-	for v := range s.AdminCerts() {
-		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_AdminCert{AdminCert: wire.AdminCertToProto(v)}})
+	for _, k := range kinds {
+		k.write(s, w)
 	}
 	for k, f := range s.freed.all() {
 		network, addr := splitHolderKey(k)
@@ -158,25 +138,19 @@ type loader struct {
 	done  bool
 }
 
-func load[T any](l *loader, t *table[*item[T]], id string, v T, err error, entries func(*State, T, emit)) error {
-	if err != nil {
-		return err
-	}
-	if id == "" || t.has(id) {
-		return fmt.Errorf("the id %q stands for two objects", id)
-	}
-	it := &item[T]{v: v, sum: digestObject(v)}
-	t.set(id, it)
-	l.s.hash += it.sum
-	l.x.reindex(func(emit) {}, func(out emit) { entries(l.s, v, out) })
-	return nil
-}
-
 func (l *loader) item(m *pb.SnapshotItem) error {
 	if header := m.GetHeader(); (header != nil) != (l.items == 0) {
 		return errors.New("the header is not where it should be")
 	}
 	l.items++
+	item := m.ProtoReflect()
+	if f := item.WhichOneof(item.Descriptor().Oneofs().Get(0)); f != nil {
+		for _, k := range kinds {
+			if _, message := k.types(); message == f.Message() {
+				return k.load(&l.x, item.Get(f).Message().Interface())
+			}
+		}
+	}
 	switch m := m.GetItem().(type) {
 	case *pb.SnapshotItem_Header:
 		h := m.Header
@@ -184,37 +158,6 @@ func (l *loader) item(m *pb.SnapshotItem) error {
 			return err
 		}
 		l.s.revision, l.s.nextRaftID, l.s.lastSeq = h.GetRevision(), h.GetNextRaftId(), h.GetEntries()
-	case *pb.SnapshotItem_Cluster:
-		v, err := wire.ClusterFromProto(m.Cluster)
-		if err != nil {
-			return err
-		}
-		l.s.cluster = &item[swarmnet.Cluster]{v: v, sum: digestObject(v)}
-		l.s.hash += l.s.cluster.sum
-	case *pb.SnapshotItem_Network:
-		v, err := wire.NetworkFromProto(m.Network)
-		if err := load(l, &l.s.networks, string(v.ID), v, err, indexNetwork); err != nil {
-			return err
-		}
-		l.x.openPools(v)
-	case *pb.SnapshotItem_Node:
-		v, err := wire.NodeFromProto(m.Node)
-		return load(l, &l.s.nodes, string(v.ID), v, err, (*State).nodeEntries)
-	case *pb.SnapshotItem_Service:
-		v, err := wire.ServiceFromProto(m.Service)
-		return load(l, &l.s.services, string(v.ID), v, err, indexService)
-	case *pb.SnapshotItem_Task:
-		v, err := wire.TaskFromProto(m.Task)
-		if s, ok := l.s.Service(v.Service); ok {
-			v.Spec = shared(v, s)
-		}
-		return load(l, &l.s.tasks, string(v.ID), v, err, indexTask)
-	case *pb.SnapshotItem_Endpoint:
-		v, err := wire.EndpointFromProto(m.Endpoint)
-		return load(l, &l.s.endpoints, string(v.ID), v, err, indexEndpoint)
-	case *pb.SnapshotItem_AdminCert:
-		v, err := wire.AdminCertFromProto(m.AdminCert)
-		return load(l, &l.s.adminCerts, v.ID, v, err, func(*State, swarmnet.AdminCert, emit) {})
 	case *pb.SnapshotItem_Freed:
 		a, ok := netip.AddrFromSlice(m.Freed.GetAddr())
 		if !ok {

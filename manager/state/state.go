@@ -1,13 +1,27 @@
 package state
 
-import (
-	"github.com/swarmnet/swarmnet"
-)
+import "github.com/swarmnet/swarmnet"
 
 // item is a stored object with the digest of its encoding. The state's hash includes that digest.
 type item[T any] struct {
 	v   T
 	sum uint64
+}
+
+// value returns the stored object, or an empty one if it is nil.
+func (it *item[T]) value() (v T) {
+	if it != nil {
+		v = it.v
+	}
+	return v
+}
+
+// object returns the stored object, or nil if it is nil.
+func (it *item[T]) object() Object {
+	if it == nil {
+		return nil
+	}
+	return it.v
 }
 
 // State is the replicated state of the managers. It is immutable and safe for concurrent readers.
@@ -16,24 +30,17 @@ type State struct {
 	nextRaftID uint64
 	hash       uint64 // the sum of the digests of everything that is stored
 
-	cluster   *item[swarmnet.Cluster]
-	nodes     table[*item[swarmnet.Node]]
-	networks  table[*item[swarmnet.Network]]
-	services  table[*item[swarmnet.Service]]
-	tasks     table[*item[swarmnet.Task]]
-	endpoints table[*item[swarmnet.Endpoint]]
-
-	adminCerts table[*item[swarmnet.AdminCert]]
-
+	objects
 	freed   table[freed]  // network, address: addresses that used to be held
 	entries table[*entry] // by entry id: results of the last entries
 	oldest  table[string] // by sequence: entry ids
 	lastSeq uint64        // sequence of the last entry
 
 	// The following fields are derived from those above.
-	index [indexes]table[string]
-	queue table[struct{}] // network, due, address: freed addresses in the order of reuse
-	pools table[pool]     // network, family
+	cluster *item[swarmnet.Cluster] // nil before the first command
+	index   [indexes]table[string]
+	queue   table[struct{}] // network, due, address: freed addresses in the order of reuse
+	pools   table[pool]     // network, family
 }
 
 // New returns the empty state before the first command.
@@ -56,12 +63,9 @@ func (s *State) copy() *State {
 }
 
 func (s *State) share() {
-	s.nodes.share()
-	s.networks.share()
-	s.services.share()
-	s.tasks.share()
-	s.endpoints.share()
-	s.adminCerts.share()
+	for _, k := range kinds {
+		k.share(s)
+	}
 	s.freed.share()
 	s.entries.share()
 	s.oldest.share()

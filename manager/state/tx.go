@@ -75,7 +75,6 @@ func (x *tx) write() {
 }
 
 func (x *tx) stamp(m *swarmnet.Meta, old *swarmnet.Meta) {
-	x.write()
 	m.Updated, m.UpdatedAt = x.s.revision, x.m.At
 	if old == nil {
 		m.Created, m.CreatedAt = m.Updated, m.UpdatedAt
@@ -85,63 +84,9 @@ func (x *tx) stamp(m *swarmnet.Meta, old *swarmnet.Meta) {
 }
 
 func (x *tx) record(before, after Object) {
-	if !x.draft {
-		x.changes = append(x.changes, Change{
-			Revision: x.s.revision, At: x.m.At, Actor: x.m.Actor, Origin: x.m.Origin, Before: before, After: after,
-		})
-	}
-}
-
-// store saves or removes an object of any kind. before is nil for a new object, after for a removed one.
-func store[T any](x *tx, t *table[*item[T]], kind Kind, id string, before *item[T], after *T, entries func(*State, T, emit)) {
-	var it *item[T]
-	if after != nil {
-		it = &item[T]{v: *after}
-		t.set(id, it)
-	} else {
-		t.delete(id)
-	}
-	if entries != nil {
-		x.reindex(func(out emit) {
-			if before != nil {
-				entries(x.s, before.v, out)
-			}
-		}, func(out emit) {
-			if it != nil {
-				entries(x.s, it.v, out)
-			}
-		})
-	}
-	if x.draft {
-		return
-	}
-	var prev, next Object
-	if before != nil {
-		prev = before.v
-	}
-	if it != nil {
-		next = it.v
-	}
-	x.record(prev, next)
-	addSum(x, t, kind, id, before)
-}
-
-// addSum subtracts the digest that an object had before this tx from the hash. The function that it adds to x.sums adds
-// the new digest on commit.
-func addSum[T any](x *tx, t *table[*item[T]], kind Kind, id string, before *item[T]) {
-	key := string(kind) + sep + id
-	if _, ok := x.sums[key]; ok {
-		return
-	}
-	if before != nil {
-		x.s.hash -= before.sum
-	}
-	x.sums[key] = func() {
-		if it, ok := t.get(id); ok {
-			it.sum = digestObject(it.v)
-			x.s.hash += it.sum
-		}
-	}
+	x.changes = append(x.changes, Change{
+		Revision: x.s.revision, At: x.m.At, Actor: x.m.Actor, Origin: x.m.Origin, Before: before, After: after,
+	})
 }
 
 type indexEntry struct {

@@ -1,0 +1,97 @@
+package state
+
+import (
+	"bytes"
+	"os"
+	"reflect"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// TestEveryKindIsListedEverywhere compares the table kinds with the fields of SnapshotItem and of objects.
+func TestEveryKindIsListedEverywhere(t *testing.T) {
+	items := (&pb.SnapshotItem{}).ProtoReflect().Descriptor().Fields()
+	for i := range items.Len() {
+		f := items.Get(i)
+		object := !slices.Contains([]protoreflect.Name{"header", "freed", "entry", "footer"}, f.Name())
+		if object && !slices.ContainsFunc(kinds, func(k kind) bool { return snapshotField(k) == f }) {
+			t.Errorf("%s has no row in kinds, in manager/state/kinds.go", f.FullName())
+		}
+	}
+	names := map[Kind]bool{"": true}
+	for _, k := range kinds {
+		object, message := k.types()
+		if snapshotField(k) == nil {
+			t.Errorf("%s has no field in SnapshotItem, in proto/swarmnet/v1/command.proto", message.Name())
+		}
+		name, _, _ := k.describe(reflect.Zero(object).Interface())
+		if names[name] {
+			t.Errorf("%s needs a name of its own in kinds", object)
+		}
+		names[name] = true
+		for _, setting := range k.shown() {
+			if _, ok := object.FieldByName(setting); !ok {
+				t.Errorf("%s has no field %s, which its row in kinds names", object, setting)
+			}
+		}
+	}
+	if n := reflect.TypeFor[objects]().NumField(); n != len(kinds) {
+		t.Errorf("objects has %d tables for %d kinds", n, len(kinds))
+	}
+}
+
+// TestEveryKindIsHashedAndRestored stores one object of each kind, without a command.
+func TestEveryKindIsHashedAndRestored(t *testing.T) {
+	for _, k := range kinds {
+		object, _ := k.types()
+		t.Run(object.Name(), k.(interface{ testStored(*testing.T) }).testStored)
+	}
+}
+
+func (k *kindOf[T, M]) testStored(t *testing.T) {
+	var v T
+	reflect.ValueOf(&v).Elem().FieldByName("ID").SetString(id[string]("object"))
+	x := begin(New(), Meta{At: epoch})
+	put(x, v)
+	s := x.commit()
+	if s.hash == 0 || len(x.changes) != 1 || x.changes[0].Event().ID != id[string]("object") {
+		t.Errorf("hash %x, changes %v", s.hash, x.changes)
+	}
+	again, err := Restore(bytes.NewReader(imageOf(t, s)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, want := slices.Collect(values(k.table(again))), slices.Collect(values(k.table(s)))
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("see its conversions in proto/wire:\n%+v became\n%+v", want, got)
+	}
+}
+
+func imageOf(t *testing.T, s *State) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	if _, err := s.Snapshot().WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+// TestSnapshotOfTheReleaseKeepsItsBytes restores a snapshot with every kind of level 3, which commit a56c981 has
+// written. Its footer has the hash.
+func TestSnapshotOfTheReleaseKeepsItsBytes(t *testing.T) {
+	want, err := os.ReadFile("testdata/level3.snapshot")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := Restore(bytes.NewReader(want))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Check(); err != nil || !bytes.Equal(imageOf(t, s), want) {
+		t.Errorf("the snapshot is written differently (%v)", err)
+	}
+}

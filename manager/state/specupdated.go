@@ -1,0 +1,42 @@
+package state
+
+import (
+	"cmp"
+	"reflect"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// specUpdated returns the revision in which the spec of a stamped object was last changed. meta and updated are those
+// of the stored object, and same tells whether it has the same spec.
+func (x *tx) specUpdated(same bool, updated uint64, meta swarmnet.Meta) uint64 {
+	switch {
+	case x.s.Level() < SpecLevel:
+		return 0
+	case same:
+		return cmp.Or(updated, meta.Updated)
+	}
+	return x.s.revision
+}
+
+// specChanged reports whether the spec of an object may have changed since a user read it. version is the Meta.Updated
+// that the user saw, or 0 for no check. Changes by planners and nodes do not count, except below SpecLevel.
+func specChanged(version, updated uint64, meta swarmnet.Meta) bool {
+	return version != 0 && version != meta.Updated && (updated == 0 || version < updated || version > meta.Updated)
+}
+
+func stampCluster(x *tx, old *item[swarmnet.Cluster], v *swarmnet.Cluster) {
+	if old != nil {
+		v.SpecUpdated = x.specUpdated(reflect.DeepEqual(old.v.Spec, v.Spec), old.v.SpecUpdated, old.v.Meta)
+	}
+}
+
+func stampNode(x *tx, old *item[swarmnet.Node], v *swarmnet.Node) {
+	was := old.value()
+	v.SpecUpdated = x.specUpdated(reflect.DeepEqual(was.Spec, v.Spec), was.SpecUpdated, was.Meta)
+}
+
+func stampService(x *tx, old *item[swarmnet.Service], v *swarmnet.Service) {
+	was := old.value()
+	v.SpecUpdated = x.specUpdated(reflect.DeepEqual(was.Spec, v.Spec), was.SpecUpdated, was.Meta)
+}
