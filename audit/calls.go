@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/swarmnet/swarmnet/internal/secrecy"
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
@@ -84,9 +85,13 @@ func showsNode(method string) bool {
 // maxText limits a value of a request, in characters.
 const maxText = 512
 
-// summarise copies the fields of a request that name its object and its action. Any other field may have a secret.
+// summarise copies the fields of a request that name its object and its action, unless they are marked as secret. Any
+// other field may have a secret, too.
 func summarise(m protoreflect.Message, out map[string]string) {
 	for f, v := range m.Range {
+		if secrecy.Marked(f) {
+			continue
+		}
 		switch name := string(f.Name()); name {
 		case "spec", "start", "attachment", "container", "task",
 			"ref", "name", "sandbox", "service", "network", "image", "command", "entrypoint", "args", "user", "signal",

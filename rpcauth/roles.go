@@ -2,17 +2,15 @@ package rpcauth
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/internal/secrecy"
 )
 
 // Admins checks admin certificates against the managers' records.
@@ -76,35 +74,7 @@ func (g Guard) whileValid(ctx context.Context, p ca.Peer) (context.Context, cont
 func (g Guard) release(ctx context.Context, p ca.Peer, answer any) error {
 	role, err := g.roleOf(ctx, p)
 	if m, ok := answer.(proto.Message); ok && err == nil && role == swarmnet.AdminReadOnly {
-		hideVariables(m.ProtoReflect())
+		secrecy.Hide(m)
 	}
 	return err
-}
-
-// hideVariables replaces the values of environment variables in all task specs of a message. They often are passwords.
-func hideVariables(m protoreflect.Message) {
-	if spec, ok := m.Interface().(*pb.TaskSpec); ok {
-		env := make([]string, len(spec.GetEnv())) // the old slice may be the state's
-		for i, v := range spec.GetEnv() {
-			name, _, _ := strings.Cut(v, "=")
-			env[i] = name + "=" + swarmnet.Hidden
-		}
-		spec.Env = env
-		return
-	}
-	for f, v := range m.Range {
-		switch {
-		case f.Message() == nil, f.IsMap() && f.MapValue().Message() == nil:
-		case f.IsMap():
-			for _, e := range v.Map().Range {
-				hideVariables(e.Message())
-			}
-		case f.IsList():
-			for i := range v.List().Len() {
-				hideVariables(v.List().Get(i).Message())
-			}
-		default:
-			hideVariables(v.Message())
-		}
-	}
 }

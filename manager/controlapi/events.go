@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/secrecy"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -114,4 +115,5 @@ func setObject(e *pb.Event, v *state.State) {
 			e.Object = &pb.Event_Endpoint{Endpoint: wire.EndpointToProto(o)}
 		}
 	}
+	secrecy.HideWhole(e)
 }
