@@ -47,6 +47,7 @@ type host struct {
 	sandboxes map[string]desired.Sandbox
 	rows      map[swarmnet.EndpointID]gossip.EndpointState
 	workloads map[swarmnet.TaskID]executor.Status
+	started   executor.Spec // the last one
 	attached  map[swarmnet.TaskID]bool
 	broken    error // of making sandboxes
 	paths     paths
@@ -194,6 +195,7 @@ func (f fakeExecutor) set(id swarmnet.TaskID, what string, change func(*executor
 	f.changed(id)
 }
 func (f fakeExecutor) Start(_ context.Context, s executor.Spec) error {
+	f.do("", func() { f.started = s })
 	f.set(s.ID, "start "+string(s.ID), func(st *executor.Status) { st.Phase, st.StartedAt, st.Run = executor.Running, time.Now(), s.Run })
 	return nil
 }

@@ -57,6 +57,9 @@ type Spec struct {
 	Mounts      []swarmnet.Mount
 	OOMScoreAdj int
 	Container   *swarmnet.Container
+
+	// Settings is the task's whole spec, for the settings that have no field above.
+	Settings swarmnet.TaskSpec
 }
 
 // Phase is the phase of a workload.

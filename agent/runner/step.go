@@ -105,10 +105,13 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string) err
 	}
 	defer release()
 	r.detach() // other sandboxes may still use the stack, and our sockets would block those of the new holder
-	spec := executor.Spec{ID: r.id, Command: want.Spec.Command, Env: env, Dir: want.Spec.Dir, User: want.Spec.User, Stdin: want.Spec.Stdin, TTY: want.Spec.TTY}
-	spec.Limits, spec.Ulimits, spec.OOMScoreAdj = want.Spec.Resources.Limits, want.Spec.Ulimits, want.Spec.OOMScoreAdj
-	spec.Privileges, spec.Mounts, spec.Container = want.Spec.Privileges, want.Spec.Mounts, want.Spec.Container
-	spec.Sysctls, spec.OwnNetwork = want.Spec.Sysctls, want.Stack.Own()
+	s := want.Spec
+	spec := executor.Spec{
+		ID: r.id, Settings: s, Env: env, OwnNetwork: want.Stack.Own(),
+		Command: s.Command, Dir: s.Dir, User: s.User, Stdin: s.Stdin, TTY: s.TTY, Container: s.Container,
+		Limits: s.Resources.Limits, Ulimits: s.Ulimits, OOMScoreAdj: s.OOMScoreAdj,
+		Privileges: s.Privileges, Mounts: s.Mounts, Sysctls: s.Sysctls,
+	}
 	if want.Standalone() {
 		spec.Run = want.SpecVersion
 	}

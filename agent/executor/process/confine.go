@@ -33,12 +33,15 @@ type confinement struct {
 	OOMScoreAdj     int
 	Dropped, Added  uint64 // capabilities; Added are those that the workload asks for by name
 	NoNewPrivileges bool
+	// Settings is as in executor.Spec. It is empty in the files of a daemon of feature level 3 or lower.
+	Settings swarmnet.TaskSpec `json:",omitzero"`
 }
 
 // confine combines the policy with the settings of a workload.
 func (p Policy) confine(spec executor.Spec) (confinement, error) {
 	c := confinement{
 		Limits: spec.Limits, Ulimits: slices.Clone(spec.Ulimits), OOMScoreAdj: spec.OOMScoreAdj,
+		Settings:        spec.Settings,
 		Dropped:         ^spec.Privileges.Capabilities(p.Privileges.Capabilities(^uint64(0))),
 		Added:           swarmnet.CapabilitySet(spec.Privileges.CapAdd),
 		NoNewPrivileges: *cmp.Or(spec.Privileges.NoNewPrivileges, p.Privileges.NoNewPrivileges, new(false)),

@@ -9,11 +9,13 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// inheritable reports whether the shim can take the settings itself without harm. This holds for the defaults.
+// inheritable reports whether the shim can take the settings itself without harm. This holds for the defaults. Only
+// enter knows the settings of higher feature levels.
 func (c confinement) inheritable() bool {
 	tight := func(u swarmnet.Ulimit) bool { return u.Name != "nofile" || u.Soft < 1024 }
 	return c.Limits == swarmnet.Limits{} && c.OOMScoreAdj == 0 && c.Dropped == 0 && c.Added == 0 &&
-		!c.NoNewPrivileges && !slices.ContainsFunc(c.Ulimits, tight)
+		!c.NoNewPrivileges && !slices.ContainsFunc(c.Ulimits, tight) &&
+		swarmnet.Task{Spec: c.Settings}.AgentLevel() <= swarmnet.ConfinementLevel
 }
 
 // forkDirect starts an entry that inherits its settings from the shim. This saves the start of `swarmnet shim enter`,
