@@ -104,7 +104,7 @@ func FitHostname(s string) string {
 func (s ServiceSpec) sampleHostname() string {
 	id := DeriveID("sample")
 	t := Task{ID: TaskID(id), Service: ServiceID(id), ServiceName: s.Name, Node: NodeID(id)}
-	if s.Mode == Replicated {
+	if s.Mode.HasSlots() {
 		t.Slot = max(1, s.Replicas)
 	}
 	return t.expand(s.Task.Hostname, Node{Description: NodeDescription{Hostname: "node", OS: "linux", Arch: "amd64"}})

@@ -17,6 +17,15 @@ const (
 	External                      // none: sandboxes that users run on the nodes join it
 )
 
+// HasSlots reports whether the service has Replicas slots, each with a task.
+func (m ServiceMode) HasSlots() bool { return m == Replicated }
+
+// PerNode reports whether the service has a task for each node that may run it.
+func (m ServiceMode) PerNode() bool { return m == Global }
+
+// OwnsTasks reports whether the managers create the service's tasks. Otherwise sandboxes join it.
+func (m ServiceMode) OwnsTasks() bool { return m != External }
+
 // EndpointMode determines the addresses to which a service's name resolves.
 type EndpointMode uint8
 
@@ -247,7 +256,7 @@ func (s Service) String() string {
 		ports[i] = p.String()
 	}
 	out := fmt.Sprintf("service %s mode=%s", s.Spec.Name, s.Spec.Mode)
-	if s.Spec.Mode == Replicated {
+	if s.Spec.Mode.HasSlots() {
 		out += fmt.Sprintf(" replicas=%d", s.Spec.Replicas)
 	}
 	for _, v := range s.VIPs {

@@ -21,9 +21,9 @@ func (s ServiceSpec) Validate() error {
 	switch {
 	case s.Mode > External:
 		return fmt.Errorf("service mode %s does not exist: replicated, global and external do", s.Mode)
-	case s.Mode == Global && s.Replicas != 0:
+	case s.Mode.PerNode() && s.Replicas != 0:
 		return errors.New("a global service runs one task on every node: it takes no number of replicas")
-	case s.Mode == Global && len(s.Task.Placement.Spread) > 0:
+	case s.Mode.PerNode() && len(s.Task.Placement.Spread) > 0:
 		return errors.New("a global service runs one task on every node: it takes no placement preference")
 	case s.Task.Health != nil && s.Task.Health.ReportOnly:
 		return errors.New("a service replaces its unhealthy tasks: only a sandbox's health check can be report-only")
@@ -47,7 +47,7 @@ func (s ServiceSpec) Validate() error {
 	if err := cmp.Or(s.validatePorts(), s.validatePolicy()); err != nil {
 		return err
 	}
-	if s.Mode == External {
+	if !s.Mode.OwnsTasks() {
 		return s.validateExternal()
 	}
 	if err := s.Update.validate(); err != nil {

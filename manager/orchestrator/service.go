@@ -42,7 +42,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		return
 	}
 	s := &service{planner: p, Service: v, upToDateCache: map[upToDateKey]bool{}}
-	if v.Spec.Mode == swarmnet.External { // its tasks are sandboxes, which users manage
+	if !v.Spec.Mode.OwnsTasks() { // its tasks are sandboxes, which users manage
 		if v.Removing {
 			p.d.Do(state.ForgetService{ID: v.ID})
 		}
@@ -54,7 +54,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		return
 	}
 	var slots []*slot
-	if v.Spec.Mode == swarmnet.Global {
+	if v.Spec.Mode.PerNode() {
 		slots = s.followNodes(all)
 	} else {
 		slots = s.scale(all)

@@ -51,11 +51,11 @@ func (c *convergence) countTasks() (done bool) {
 		}
 	}
 	allocated := c.Allocated == c.SpecVersion
-	switch c.Spec.Mode {
-	case swarmnet.External: // it has as many sandboxes as users run
+	switch {
+	case !c.Spec.Mode.OwnsTasks(): // it has as many sandboxes as users run
 		c.out.Updated, c.out.Desired = c.out.Running, c.out.Running
 		return allocated
-	case swarmnet.Global:
+	case c.Spec.Mode.PerNode():
 		c.out.Desired = uint32(len(desired))
 	default:
 		c.out.Desired = c.Spec.Replicas
@@ -64,7 +64,7 @@ func (c *convergence) countTasks() (done bool) {
 	case swarmnet.UpdatePaused, swarmnet.UpdateRollbackPaused:
 		c.problem(swarmnet.ServiceProblem{Reason: c.Update.Message, Failed: true})
 	}
-	if c.Spec.Mode == swarmnet.Global && c.out.Desired == 0 {
+	if c.Spec.Mode.PerNode() && c.out.Desired == 0 {
 		c.problem(swarmnet.ServiceProblem{Reason: "no connected node may run it: see its constraints and the nodes' availability"})
 		return false
 	}

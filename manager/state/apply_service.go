@@ -91,7 +91,7 @@ func (x *tx) checkOnHost(s swarmnet.ServiceSpec) *Rejection {
 		why = "needs no published ports, because the tasks listen on their hosts: leave them out"
 	case len(s.Networks[0].Aliases) > 0:
 		why = "has no names: leave the alias out"
-	case s.Mode == swarmnet.External:
+	case !s.Mode.OwnsTasks():
 		why = "has no endpoints by which sandboxes could join an external service: use an attachable network"
 	default:
 		return nil
@@ -166,7 +166,7 @@ func (c RollbackService) apply(x *tx) *Rejection {
 // changeSpec replaces the spec of a service. Ports that the new spec does not contain are free at once. The allocator
 // does the rest.
 func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swarmnet.UpdateState, message string) {
-	if v.Spec.Mode != swarmnet.External && tasksDiffer(v.Spec, spec) {
+	if v.Spec.Mode.OwnsTasks() && tasksDiffer(v.Spec, spec) {
 		v.Update = swarmnet.UpdateStatus{State: phase, Started: x.m.At, Message: message}
 	}
 	v.Spec = spec

@@ -20,7 +20,7 @@ func (x *tx) external(ref string) (swarmnet.Service, *Rejection) {
 		return v, reject(r.Code, "%s: make %s as an external service, or leave the label out", r.Message, ref)
 	case v.Removing:
 		return v, reject(FailedPrecondition, "service %s is being removed", v.Spec.Name)
-	case v.Spec.Mode != swarmnet.External:
+	case v.Spec.Mode.OwnsTasks():
 		return v, reject(FailedPrecondition, "service %s is %s: its tasks are its own, and sandboxes join external services only", v.Spec.Name, v.Spec.Mode)
 	}
 	return v, nil
@@ -104,7 +104,7 @@ func (s *State) members(id swarmnet.ServiceID) []swarmnet.Task {
 
 // checkExternal refuses specs that are impossible for an external service.
 func (x *tx) checkExternal(s swarmnet.ServiceSpec) *Rejection {
-	if s.Mode != swarmnet.External {
+	if s.Mode.OwnsTasks() {
 		return nil
 	}
 	for _, a := range s.Networks {

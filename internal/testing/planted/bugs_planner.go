@@ -11,7 +11,7 @@ func plannerBugs() []Bug {
 		Why:  "The update of a service whose ports of the hosts are taken on every node, by itself, never ends.",
 	}, {
 		Name: "external-join-any-service", File: "manager/state/member.go",
-		Old:  "	case v.Spec.Mode != swarmnet.External:",
+		Old:  "	case v.Spec.Mode.OwnsTasks():",
 		New:  "	case false:",
 		Test: scripts,
 		Why:  "Any node lets a sandbox of its own take connections of a service of tasks.",

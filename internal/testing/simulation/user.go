@@ -67,7 +67,7 @@ func (s *schedule) change() state.Command {
 		return state.RemoveService{ID: v.ID}
 	case p < 4:
 		spec.Task.ForceUpdate++
-	case spec.Mode == swarmnet.Replicated:
+	case spec.Mode.HasSlots():
 		spec.Replicas = uint32(s.rnd.IntN(6))
 	}
 	return state.UpdateService{ID: v.ID, Spec: spec}
