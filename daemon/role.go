@@ -48,15 +48,13 @@ func (m *member) runManager(ctx context.Context) error {
 	return nil
 }
 
-// manageOnce runs a manager until ctx ends or the node is no longer a manager. After a demotion, it
-// deletes the manager's data.
+// manageOnce runs a manager until ctx ends or the node is no longer a manager.
 func (m *member) manageOnce(ctx context.Context) error {
-	dir := filepath.Join(m.d.cfg.DataDir, "manager")
-	rec := m.record()
 	former, err := m.d.dataDirs(formerManagerPrefix)
 	if err != nil {
 		return err
 	}
+	dir, rec := filepath.Join(m.d.cfg.DataDir, "manager"), m.record()
 	mgr, err := manager.New(manager.Config{
 		Identity:      m.id,
 		DataDir:       dir,
@@ -76,51 +74,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 	m.manager.Store(mgr)
 	defer m.manager.Store(nil)
 
-	demoted := false
-	var asked *recovery
-	runCtx, stop := context.WithCancel(ctx)
-	defer stop()
-	g, gctx := errgroup.WithContext(runCtx)
-	g.Go(func() error {
-		defer stop()
-		return mgr.Run(gctx)
-	})
-	g.Go(func() error {
-		ready := mgr.Ready()
-		for {
-			select {
-			case <-gctx.Done():
-				return nil
-			case <-ready:
-				m.wakeForRole() // the certificate may need a new address
-				ready = nil
-				continue
-			case <-mgr.Removed():
-				stop()
-				return nil
-			case asked = <-m.recoveries:
-				stop()
-				return nil
-			case <-m.managerWake:
-			}
-			if m.id.Role() != swarmnet.RoleManager {
-				demoted = true
-				stop()
-				return nil
-			}
-		}
-	})
-	err = g.Wait()
-	select {
-	case <-mgr.Ready():
-		m.bootstrap = nil // the cluster exists: a manager without its log must now join it instead of creating another
-	default:
-	}
-	select {
-	case <-mgr.Removed():
-		demoted = true
-	default:
-	}
+	asked, demoted, err := m.supervise(ctx, mgr)
 	switch {
 	case asked != nil:
 		m.recover(asked)
@@ -134,13 +88,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 		m.setWanted(swarmnet.RoleWorker)
 		return nil
 	case demoted:
-		m.log.Info("this node is no longer a manager")
-		m.setWanted(swarmnet.RoleWorker)
-		// The cluster was recovered elsewhere, and this former manager was not told.
-		if c, _ := mgr.View().Cluster(); c.Epoch < m.clusterEpoch() {
-			return m.d.renameManagerDir()
-		}
-		return manager.Erase(dir)
+		return m.afterDemotion(mgr, dir)
 	case err != nil:
 		return m.withoutManager(ctx, fmt.Errorf("the manager has stopped: %w", err))
 	}
@@ -150,6 +98,63 @@ func (m *member) manageOnce(ctx context.Context) error {
 	case <-time.After(time.Second):
 	}
 	return nil
+}
+
+// supervise runs a manager until it ends, the user asks for a recovery, or the node is demoted.
+func (m *member) supervise(ctx context.Context, mgr *manager.Manager) (asked *recovery, demoted bool, err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var g errgroup.Group
+	g.Go(func() error {
+		defer stop()
+		return mgr.Run(ctx)
+	})
+	asked, demoted = m.awaitManagerEnd(ctx, mgr)
+	stop()
+	err = g.Wait()
+	select {
+	case <-mgr.Ready():
+		m.bootstrap = nil // the cluster exists: a manager without its log must join it instead of creating another
+	default:
+	}
+	select {
+	case <-mgr.Removed():
+		demoted = true
+	default:
+	}
+	return asked, demoted, err
+}
+
+// awaitManagerEnd returns when the manager must stop.
+func (m *member) awaitManagerEnd(ctx context.Context, mgr *manager.Manager) (asked *recovery, demoted bool) {
+	for ready := mgr.Ready(); ; {
+		select {
+		case <-ctx.Done():
+			return nil, false
+		case <-ready:
+			m.wakeForRole() // the certificate may need a new address
+			ready = nil
+		case <-mgr.Removed():
+			return nil, true
+		case asked = <-m.recoveries:
+			return asked, false
+		case <-m.managerWake:
+			if m.id.Role() != swarmnet.RoleManager {
+				return nil, true
+			}
+		}
+	}
+}
+
+// afterDemotion makes the node a worker, and deletes the data of its stopped manager in dir.
+func (m *member) afterDemotion(mgr *manager.Manager, dir string) error {
+	m.log.Info("this node is no longer a manager")
+	m.setWanted(swarmnet.RoleWorker)
+	// The cluster was recovered elsewhere, and this former manager was not told.
+	if c, _ := mgr.View().Cluster(); c.Epoch < m.clusterEpoch() {
+		return m.d.renameManagerDir()
+	}
+	return manager.Erase(dir)
 }
 
 // withoutManager handles a manager that cannot go on. If its log cannot be trusted, it must not vote again until the
