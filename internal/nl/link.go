@@ -270,11 +270,6 @@ func (c *Conn) Rename(index int, name string) error {
 	return c.setLink(index, func() error { return c.h.LinkSetName(ref(index), name) }, "name %s", name)
 }
 
-// Move moves an interface to another namespace.
-func (c *Conn) Move(index int, to *netns.Handle) error {
-	return c.setLink(index, func() error { return c.h.LinkSetNsFd(ref(index), to.FD()) }, "netns")
-}
-
 // SetPortLearning enables or disables the learning of addresses on a bridge port.
 func (c *Conn) SetPortLearning(index int, on bool) error {
 	word := map[bool]string{false: "off", true: "on"}[on]
