@@ -8,15 +8,45 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/userns"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
+	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
 
 // rolling is a cluster whose nodes change their version one by one.
 type rolling struct {
 	cluster
 	made int // networks so far
+}
+
+// rolled are the three managers and the worker of a rolling cluster.
+var rolled = []string{"n1", "n2", "n3", "n4"}
+
+// upRolling forms a cluster of an older program, with the network app. Further workers stay outside.
+func upRolling(t *testing.T, old string, workers int) *rolling {
+	t.Helper()
+	cfg := lab.Config{Binary: binary, Managers: 3, Workers: workers, NoCluster: true}
+	r := &rolling{cluster: cluster{labtest.Up(t, cfg), t}}
+	for _, n := range rolled {
+		if err := r.StartVersion(t.Context(), n, old); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.must("n1", "cluster", "init")
+	r.must("n2", r.join("manager")...)
+	r.must("n3", r.join("manager")...)
+	r.must("n4", r.join("worker")...)
+	r.waitWorking("n4")
+	r.must("n1", "network", "create", "-d", "overlay", "app")
+	return r
+}
+
+// join returns the arguments with which a node joins in a role.
+func (r *rolling) join(role string) []string {
+	token := strings.TrimSpace(r.must("n1", "cluster", "join-token", "-q", role))
+	return []string{"cluster", "join", "--token", token, lab.Addr("n1").String()}
 }
 
 // waitWorking waits until a node takes part again, and all managers have a vote.
@@ -69,6 +99,76 @@ func (r *rolling) level(node string) string {
 	return strings.TrimSpace(r.must(node, "cluster", "info", "--format", "{{.FeatureLevel}}"))
 }
 
+// waitLevel waits until all nodes report a feature level.
+func (r *rolling) waitLevel(want int) {
+	r.t.Helper()
+	for _, n := range rolled {
+		labtest.Eventually(r.t, fmt.Sprint(n, " to have feature level ", want), func() error {
+			if level := r.level(n); level != fmt.Sprint(want) {
+				return fmt.Errorf("level %s", level)
+			}
+			return nil
+		})
+	}
+}
+
+// TestE2EUpgradeFromRelease rolls a cluster of the last release to this version and back, under requests through all
+// nodes. It uses features of the release's level, and each version takes over tasks that the other has started. At last
+// the cluster gets this version for good.
+func TestE2EUpgradeFromRelease(t *testing.T) {
+	const releaseLevel = 3
+	release := os.Getenv("SWARMNET_RELEASE")
+	if release == "" {
+		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
+	}
+	r := upRolling(t, release, 1)
+	c := policyLab{r.cluster}
+	secret, limits := "", "--cap-drop CAP_NET_RAW --ulimit nofile=333"
+	if wireguard.Implementation() != "" {
+		secret = "--encrypted"
+	}
+	if userns.Of() == userns.Full { // a lab in a user namespace has no cgroups
+		limits += " --limit-pids 500"
+	}
+	c.do("network create -d overlay " + secret + " inner")
+	r.createWhoami("web", 8080, 2)
+	friend := c.service("friend", "--network inner --constraint node.hostname==n1")[0]
+	stranger := c.service("stranger", "--network inner --constraint node.hostname==n2")[0]
+	guarded := "--network inner --constraint node.hostname==n4 --allow-from friend " + limits
+	servers := map[string]policyClient{"first": c.service("first", guarded)[0]}
+	snapshot := func() string {
+		const spec = "{{json .Spec.Task.Resources}} {{.Spec.Task.Ulimits}} {{.Spec.AllowFrom}} {{.SpecVersion}}"
+		return r.must("n1", "service", "inspect", "--format", spec, "first") +
+			c.do("network inspect --format {{.Encrypted}} inner") +
+			fmt.Sprint(ids(r.runningTasks("n1", "web")), ids(r.runningTasks("n1", "first")))
+	}
+	before, f := snapshot(), r.floodAll(8080, rolled...)
+
+	rollAll := func(what, program string, level int, args ...string) {
+		t.Helper()
+		f.during("all nodes get "+what, func() {
+			for _, n := range rolled {
+				r.roll(n, program, args...)
+			}
+		})
+		r.waitLevel(level)
+		if now := snapshot(); now != before {
+			t.Errorf("with %s, specs and tasks are\n%s\nand were\n%s", what, now, before)
+		}
+		for name, task := range servers {
+			c.allowed(friend, name+":80")
+			c.denied(stranger, name+":80")
+			if got := r.must(task.node, "exec", task.task, "--", "sh", "-c", "ulimit -n"); got != "333" {
+				t.Errorf("with %s, %s may open %q files", what, name, got)
+			}
+		}
+	}
+	rollAll("this version", binary, releaseLevel, "--max-feature-level", fmt.Sprint(releaseLevel))
+	servers["second"] = c.service("second", guarded)[0]
+	rollAll("the release again", release, releaseLevel)
+	rollAll("this version for good", binary, version.FeatureLevel)
+}
+
 // TestE2EUpgrade rolls a cluster of an older version to this one, back, and to this one again, under requests through
 // all nodes. One manager holds the feature level meanwhile. Then the cluster rises, and a manager of the older version
 // does no harm.
@@ -80,22 +180,7 @@ func TestE2EUpgrade(t *testing.T) {
 	if old == "" {
 		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")
 	}
-	r := &rolling{cluster: cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 2, NoCluster: true}), t}}
-	nodes := []string{"n1", "n2", "n3", "n4"}
-	for _, n := range nodes {
-		if err := r.StartVersion(t.Context(), n, old); err != nil {
-			t.Fatal(err)
-		}
-	}
-	r.must("n1", "cluster", "init")
-	join := func(node, role string) []string {
-		return []string{"cluster", "join", "--token", strings.TrimSpace(r.must("n1", "cluster", "join-token", "-q", role)), lab.Addr("n1").String()}
-	}
-	r.must("n2", join("n2", "manager")...)
-	r.must("n3", join("n3", "manager")...)
-	r.must("n4", join("n4", "worker")...)
-	r.waitWorking("n4")
-	r.must("n1", "network", "create", "-d", "overlay", "app")
+	r, nodes := upRolling(t, old, 2), rolled
 	r.createWhoami("web", 8080, 6)
 	f := r.floodAll(8080, nodes...)
 	tasks := fmt.Sprint(ids(r.runningTasks("n1", "web")))
@@ -115,14 +200,7 @@ func TestE2EUpgrade(t *testing.T) {
 	for _, n := range nodes {
 		f.during(n+" gets the new version for good", func() { r.roll(n, binary) })
 	}
-	for _, n := range nodes {
-		labtest.Eventually(t, n+" to know the new feature level", func() error {
-			if level := r.level(n); level != fmt.Sprint(version.FeatureLevel) {
-				return fmt.Errorf("level %s", level)
-			}
-			return nil
-		})
-	}
+	r.waitLevel(version.FeatureLevel)
 	if now := fmt.Sprint(ids(r.runningTasks("n1", "web"))); now != tasks {
 		t.Errorf("tasks were replaced: %s became %s", tasks, now)
 	}
@@ -158,8 +236,8 @@ func TestE2EUpgrade(t *testing.T) {
 	if err := r.StartVersion(t.Context(), "n5", old); err != nil {
 		t.Fatal(err)
 	}
-	r.refused("n5", 1, []string{"the cluster has feature level", "install version"}, join("n5", "manager")...)
-	r.must("n5", join("n5", "worker")...)
+	r.refused("n5", 1, []string{"the cluster has feature level", "install version"}, r.join("manager")...)
+	r.must("n5", r.join("worker")...)
 	r.refused("n1", 1, []string{"node n5", "can change its root"}, "cluster", "ca", "--rotate")
 	r.refused("n1", 1, []string{"n5 cannot be a manager", "upgrade it first"}, "node", "promote", "n5")
 
