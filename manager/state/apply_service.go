@@ -42,7 +42,7 @@ func (c CreateService) apply(x *tx) *Rejection {
 	if r := x.checkCase(byServiceName, "service", v.Spec.Name); r != nil {
 		return r
 	}
-	x.putService(v)
+	put(x, v)
 	x.result.ID = string(v.ID)
 	return nil
 }
@@ -82,15 +82,16 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 func (x *tx) checkOnHost(s swarmnet.ServiceSpec) *Rejection {
 	why := ""
 	switch {
-	case x.s.Level() < namesLevel:
-		return reject(FailedPrecondition, "%v", needsLevel("a service on network host", namesLevel, x.s.Level()))
+	case x.s.Level() < swarmnet.NamesLevel:
+		err := needsLevel("a service on network host", swarmnet.NamesLevel, x.s.Level())
+		return reject(FailedPrecondition, "%v", err)
 	case len(s.Networks) > 1:
 		why = "cannot be combined with another: it is all or nothing"
 	case len(s.Ports) > 0:
 		why = "needs no published ports, because the tasks listen on their hosts: leave them out"
 	case len(s.Networks[0].Aliases) > 0:
 		why = "has no names: leave the alias out"
-	case s.Mode == swarmnet.External:
+	case !s.Mode.OwnsTasks():
 		why = "has no endpoints by which sandboxes could join an external service: use an attachable network"
 	default:
 		return nil
@@ -165,13 +166,13 @@ func (c RollbackService) apply(x *tx) *Rejection {
 // changeSpec replaces the spec of a service. Ports that the new spec does not contain are free at once. The allocator
 // does the rest.
 func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swarmnet.UpdateState, message string) {
-	if v.Spec.Mode != swarmnet.External && tasksDiffer(v.Spec, spec) {
+	if v.Spec.Mode.OwnsTasks() && tasksDiffer(v.Spec, spec) {
 		v.Update = swarmnet.UpdateStatus{State: phase, Started: x.m.At, Message: message}
 	}
 	v.Spec = spec
 	v.SpecVersion++
 	v.Ports = slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !wants(spec, p) })
-	x.putService(v)
+	put(x, v)
 	for _, t := range x.s.members(v.ID) {
 		x.enrol(t)
 	}
@@ -217,7 +218,7 @@ func (c RemoveService) apply(x *tx) *Rejection {
 	}
 	if !v.Removing {
 		v.Removing = true
-		x.putService(v)
+		put(x, v)
 	}
 	return nil
 }
@@ -256,7 +257,7 @@ func (c AllocateService) apply(x *tx) *Rejection {
 		return r
 	}
 	v.VIPs, v.Ports, v.Allocated = c.VIPs, c.Ports, c.Version
-	x.putService(v)
+	put(x, v)
 	return nil
 }
 
@@ -275,7 +276,7 @@ func (c ForgetService) apply(x *tx) *Rejection {
 		}
 		return reject(FailedPrecondition, "service %s still has task %s", v.Spec.Name, t.Name())
 	}
-	x.deleteService(c.ID)
+	remove[swarmnet.Service](x, c.ID)
 	for _, t := range members { // they continue as sandboxes without a service
 		x.enrol(t)
 	}
@@ -294,7 +295,7 @@ func (c SetUpdateStatus) apply(x *tx) *Rejection {
 	}
 	if v.Update != c.Status {
 		v.Update = c.Status
-		x.putService(v)
+		put(x, v)
 	}
 	return nil
 }

@@ -23,12 +23,9 @@ func (c SetUnlockKey) apply(x *tx) *Rejection {
 	if v.Autolock = c.Key != ""; v.Autolock {
 		v.UnlockKeys = append([]string{c.Key}, v.UnlockKeys[:min(len(v.UnlockKeys), maxFormerKeys)]...)
 	}
-	x.putCluster(v)
+	put(x, v)
 	return nil
 }
-
-// AutolockLevel is the feature level that autolock needs.
-const AutolockLevel = 3
 
 // managerStopped reports whether a node's manager is locked or damaged. The node may be ready, but it does not vote.
 func (x *tx) managerStopped(n swarmnet.Node) bool {

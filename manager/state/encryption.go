@@ -29,7 +29,7 @@ func cannotEncrypt(n swarmnet.Node) string {
 	switch {
 	case n.Description.CanEncrypt():
 		return ""
-	case n.Description.FeatureLevel < 3:
+	case n.Description.FeatureLevel < swarmnet.EncryptionLevel:
 		return "its swarmnet is too old for encrypted networks"
 	}
 	return "it has no WireGuard for encrypted networks, see `swarmnet doctor` there"
@@ -82,7 +82,7 @@ func (x *tx) changeEncryption(spec swarmnet.ClusterSpec) *Rejection {
 	for _, n := range slices.Collect(x.s.Networks()) {
 		if !n.Spec.Encrypted {
 			n.Encrypted = all
-			x.putNetwork(n)
+			put(x, n)
 		}
 	}
 	return nil
@@ -93,6 +93,6 @@ func (x *tx) rotateTunnelKeys() {
 	if x.s.Encrypts() {
 		c := x.s.cluster.v
 		c.Spec.Encryption.KeyGeneration++
-		x.putCluster(c)
+		put(x, c)
 	}
 }

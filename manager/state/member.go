@@ -20,7 +20,7 @@ func (x *tx) external(ref string) (swarmnet.Service, *Rejection) {
 		return v, reject(r.Code, "%s: make %s as an external service, or leave the label out", r.Message, ref)
 	case v.Removing:
 		return v, reject(FailedPrecondition, "service %s is being removed", v.Spec.Name)
-	case v.Spec.Mode != swarmnet.External:
+	case v.Spec.Mode.OwnsTasks():
 		return v, reject(FailedPrecondition, "service %s is %s: its tasks are its own, and sandboxes join external services only", v.Spec.Name, v.Spec.Mode)
 	}
 	return v, nil
@@ -60,12 +60,12 @@ func (x *tx) enrol(t swarmnet.Task) {
 			e.Service, joined = v.ID, true
 		}
 		if e.Service != was.Service || e.DefaultRoute != was.DefaultRoute {
-			x.putEndpoint(e)
+			put(x, e)
 		}
 	}
 	if t.Member != "" && !joined {
 		t.Member, t.Desired = "", swarmnet.DesireRunning
-		x.putTask(t)
+		put(x, t)
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *State) members(id swarmnet.ServiceID) []swarmnet.Task {
 
 // checkExternal refuses specs that are impossible for an external service.
 func (x *tx) checkExternal(s swarmnet.ServiceSpec) *Rejection {
-	if s.Mode != swarmnet.External {
+	if s.Mode.OwnsTasks() {
 		return nil
 	}
 	for _, a := range s.Networks {
@@ -130,7 +130,7 @@ func (c DrainAttachment) apply(x *tx) *Rejection {
 	if t.Desired < swarmnet.DesireDraining {
 		t = x.balanced(t)
 		t.Desired = swarmnet.DesireDraining
-		x.putTask(t)
+		put(x, t)
 	}
 	return nil
 }
@@ -152,5 +152,5 @@ func (x *tx) report(t swarmnet.Task, st swarmnet.TaskStatus) {
 		}
 	}
 	t.Status = st
-	x.putTask(t)
+	put(x, t)
 }
