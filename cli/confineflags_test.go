@@ -6,10 +6,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 )
+
+// update applies the arguments of service update to a spec. They include the service's name.
+func update(s *swarmnet.ServiceSpec, args ...string) error {
+	cmd := &cobra.Command{}
+	f := specflags.Add(cmd, specflags.Update, specflags.Lookups{})
+	if err := cmd.ParseFlags(args); err != nil {
+		return err
+	}
+	return f.Apply(s, cmd.Flags().Args()[1:])
+}
 
 // confined applies flags of service update to a spec that has one setting of each kind.
 func confined(args ...string) (swarmnet.TaskSpec, error) {
@@ -18,10 +29,9 @@ func confined(args ...string) (swarmnet.TaskSpec, error) {
 		Ulimits: []swarmnet.Ulimit{{Name: "core"}}, Sysctls: map[string]string{"net.a": "1"},
 		Mounts: []swarmnet.Mount{{Target: "/tmp"}}, Privileges: swarmnet.Privileges{CapAdd: []string{"CAP_KILL"}},
 	}
-	var f confineFlags
-	f.addUpdate(pflag.NewFlagSet("update", pflag.ContinueOnError))
-	err := cmp.Or(f.fl.Parse(args), f.apply(&t))
-	return t, cmp.Or(err, t.Validate())
+	s := swarmnet.ServiceSpec{Task: t}
+	err := update(&s, append(args, "web")...)
+	return s.Task, cmp.Or(err, s.Task.Validate())
 }
 
 func TestConfineFlags(t *testing.T) {

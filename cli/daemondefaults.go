@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/daemon"
 )
 
@@ -29,7 +29,7 @@ func (f *workloadDefaults) add(fl *pflag.FlagSet) {
 func (f *workloadDefaults) apply(c *daemon.Config) error {
 	c.Privileges.NoNewPrivileges = &f.noNewPrivileges
 	return cmp.Or(
-		editCapabilities(&c.Privileges, "default-", f.capAdd, f.capDrop),
-		ulimitList(&c.Ulimits).put("default-ulimit", f.ulimits, parse.Ulimit),
+		specflags.EditCapabilities(&c.Privileges, "default-", f.capAdd, f.capDrop),
+		specflags.PutUlimits(&c.Ulimits, "default-ulimit", f.ulimits),
 	)
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/pflag"
-
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 )
@@ -20,14 +18,10 @@ func TestUpdateKeepsTheOtherSettingsOfAContainer(t *testing.T) {
 		"web --read-only=false":  "a:1 old false",
 		"web --entrypoint other": "a:1 other old true",
 	} {
-		var f imageFlags
-		f.addService(pflag.NewFlagSet("", pflag.ContinueOnError))
-		if err := f.fl.Parse(strings.Fields(line)); err != nil {
-			t.Fatal(err)
-		}
 		c := &swarmnet.Container{Image: "a:1", Args: []string{"old"}, ReadOnly: true}
-		spec := swarmnet.TaskSpec{Command: f.fl.Args()[1:], Container: c}
-		err := f.apply(&spec)
+		s := swarmnet.ServiceSpec{Task: swarmnet.TaskSpec{Container: c}}
+		err := update(&s, strings.Fields(line)...)
+		spec, c := s.Task, s.Task.Container
 		if got := fmt.Sprint(commandText(spec), " ", c.ReadOnly); got != want || err != nil || spec.Validate() != nil {
 			t.Errorf("%s: %q, %v, %v; want %q", line, got, err, spec.Validate(), want)
 		}

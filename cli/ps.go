@@ -207,3 +207,12 @@ func (l listed) command() string {
 	}
 	return strconv.Quote(commandText(l.Spec.Task))
 }
+
+// commandText returns the command of a task for a table. That of a container begins with its image.
+func commandText(t swarmnet.TaskSpec) string {
+	if t.Container == nil {
+		return strings.Join(t.Command, " ")
+	}
+	ref, _ := swarmnet.ParseImage(t.Image()) // the daemon has checked it
+	return strings.Join(slices.Concat([]string{ref.Short()}, t.Container.Entrypoint, t.Container.Args), " ")
+}

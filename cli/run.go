@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -23,13 +24,9 @@ const ownFailure = 125
 
 // runFlags are the flags of run.
 type runFlags struct {
-	parse.Sandbox
-	confine              confineFlags
-	health               healthFlags
-	image                imageFlags
-	detach, remove       bool
-	envFiles, labelFiles []string
-	cidFile              string
+	table          *specflags.Flags
+	detach, remove bool
+	cidFile        string
 }
 
 func (a *app) runCmd() *cobra.Command {
@@ -58,16 +55,15 @@ Docker's older names --net, --net-alias and --dns-opt stand for --network, --net
 		Example: "  swarmnet run --rm -it --image alpine sh\n" +
 			"  swarmnet run -d --name db --network mynet -p 5432:5432 -- postgres -D /srv/db\n  swarmnet run --rm -it --network container:db -- sh\n  swarmnet run -d --restart on-failure:3 -- /opt/worker",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.Command, f.HasImage = args, cmd.Flags().Changed("image")
-			return ownFailures(a.run(cmd.Context(), f))
+			return ownFailures(a.run(cmd.Context(), f, args))
 		},
 		ValidArgsFunction: completeCommand,
 	}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
 	f.add(cmd)
+	f.table = specflags.Add(cmd, specflags.Run, a.lookups())
 	ownUsage(cmd)
 	helpByBareH(cmd)
-	a.mustCompleteFlag(cmd, "network", a.completeRunNetwork)
 	return cmd
 }
 
@@ -76,35 +72,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.SetNormalizeFunc(olderFlag)
 	fl.BoolVarP(&f.detach, "detach", "d", false, "print the id and return as soon as the command runs")
 	fl.BoolVar(&f.remove, "rm", false, "remove the sandbox when the command has ended")
-	fl.BoolVarP(&f.Stdin, "interactive", "i", false, "pass standard input on; with -d, keep it open")
-	fl.BoolVarP(&f.TTY, "tty", "t", false, "allocate a terminal")
-	fl.StringVar(&f.Name, "name", "", "name of the sandbox (default: a generated one)")
-	fl.StringArrayVar(&f.Networks, "network", nil, "NETWORK[,alias=NAME…][,ip=…][,ip6=…][,mac-address=…][,gw-priority=N], none, host or container:NAME; repeatable (default bridge)")
-	fl.StringVar(&f.IP, "ip", "", "fixed IPv4 address on the first network")
-	fl.StringVar(&f.IP6, "ip6", "", "fixed IPv6 address on the first network")
-	fl.StringVar(&f.MAC, "mac-address", "", "Ethernet address on the first network")
-	fl.StringArrayVar(&f.Aliases, "network-alias", nil, "additional name on the first network; repeatable")
-	fl.StringArrayVarP(&f.Publish, "publish", "p", nil, "[[IP:][PUBLISHED]:]TARGET[/PROTO], also with ranges (FROM-TO:TARGET takes the first free port), or published=,target=,protocol=,ip=; repeatable")
-	fl.StringArrayVar(&f.Expose, "expose", nil, "PORT[-PORT][/PROTO] that the command listens on, for -P; repeatable")
-	fl.BoolVarP(&f.PublishAll, "publish-all", "P", false, "publish each port of --expose and the image on a free port")
-	f.confine.addRun(fl)
-	f.health.add(fl)
-	f.image.add(fl)
-	fl.StringArrayVar(&f.DNS, "dns", nil, "name server for names outside the cluster, queried from the sandbox; repeatable")
-	fl.StringArrayVar(&f.DNSSearch, "dns-search", nil, "search domain; repeatable")
-	fl.StringArrayVar(&f.DNSOptions, "dns-option", nil, "resolver option, as in resolv.conf; repeatable")
-	fl.StringVarP(&f.Hostname, "hostname", "h", "", "hostname inside")
-	fl.StringArrayVar(&f.Hosts, "add-host", nil, "NAME:ADDRESS or NAME:host-gateway for the hosts file; repeatable")
-	fl.StringArrayVarP(&f.Env, "env", "e", nil, "KEY=VALUE, or KEY to pass on its value from this environment; repeatable")
-	fl.StringArrayVar(&f.envFiles, "env-file", nil, "file with a KEY=VALUE or KEY on each line; --env takes precedence; repeatable")
-	fl.StringArrayVarP(&f.Labels, "label", "l", nil, "KEY=VALUE, or "+serviceLabel+"=SERVICE to join an external service on its network; repeatable")
-	fl.StringArrayVar(&f.labelFiles, "label-file", nil, "file with a KEY=VALUE on each line; --label takes precedence; repeatable")
-	fl.StringVarP(&f.User, "user", "u", "", "run as NAME|UID[:GROUP|GID] (default: the image's or the daemon's user)")
 	fl.StringVar(&f.cidFile, "cidfile", "", "new file to write the sandbox's id to")
-	fl.StringVarP(&f.Dir, "workdir", "w", "", "working directory")
-	fl.StringVar(&f.Restart, "restart", "no", "restart policy: no, on-failure[:N], always or unless-stopped")
-	fl.StringVar(&f.StopSignal, "stop-signal", "", "signal that stops the command (default SIGTERM)")
-	fl.IntVar(&f.StopTimeout, "stop-timeout", -1, "seconds between the stop signal and SIGKILL; -1: 10")
 }
 
 // olderFlags maps older names of docker run's flags to the current ones.
@@ -114,55 +82,29 @@ func olderFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	return pflag.NormalizedName(cmp.Or(olderFlags[name], name))
 }
 
-// check returns an error for flags that exclude each other.
-func (f *runFlags) check() error {
-	if f.remove && f.Restart != "no" && f.Restart != "" {
-		return usagef("--rm does not go with --restart %s: one removes what the other starts again", f.Restart)
+// spec returns the flags as text, and the spec for them and the files that they name.
+func (f *runFlags) spec(command []string, warnings io.Writer) (in parse.Sandbox, spec swarmnet.SandboxSpec, err error) {
+	if err := f.table.ReadFiles(warnings); err != nil {
+		return in, spec, err
 	}
-	return nil
-}
-
-// spec returns the spec for the flags and the files that they name.
-func (f *runFlags) spec(warnings io.Writer) (swarmnet.SandboxSpec, error) {
-	in := f.Sandbox
-	for _, name := range f.envFiles {
-		lines, err := parse.LinesFile("env-file", name, warnings)
-		if err != nil {
-			return swarmnet.SandboxSpec{}, err
-		}
-		in.EnvLines = append(in.EnvLines, lines...)
+	if in, err = f.table.Sandbox(command); err != nil {
+		return in, spec, err
 	}
-	for _, name := range f.labelFiles {
-		lines, err := parse.LinesFile("label-file", name, warnings)
-		if err != nil {
-			return swarmnet.SandboxSpec{}, err
-		}
-		in.LabelLines = append(in.LabelLines, lines...)
+	if f.remove && in.Restart != "no" && in.Restart != "" {
+		return in, spec, fmt.Errorf("--rm does not go with --restart %s: one removes what the other starts again",
+			in.Restart)
 	}
-	spec, err := in.Spec(os.LookupEnv)
+	spec, err = f.table.SandboxSpec(in)
 	spec.AutoRemove = f.remove && f.detach
-	err = cmp.Or(err, f.confine.apply(&spec.Task), f.health.apply(&spec.Task), f.image.apply(&spec.Task))
-	if spec.Task.Health != nil {
-		spec.Task.Health.ReportOnly = true
-	}
-	return spec, err
+	return in, spec, err
 }
 
-// ports returns the published ports for the flags.
-func (f *runFlags) ports() ([]swarmnet.PortSpec, error) {
-	spec, err := f.Spec(os.LookupEnv)
-	return spec.Ports, err
-}
-
-func (a *app) run(ctx context.Context, f runFlags) error {
-	if err := f.check(); err != nil {
-		return err
-	}
-	spec, err := f.spec(a.stderr)
+func (a *app) run(ctx context.Context, f runFlags, command []string) error {
+	in, spec, err := f.spec(command, a.stderr)
 	if err != nil {
 		return usageError{err}
 	}
-	if f.Stdin && f.TTY && !f.detach && !isTerminal(a.stdin) {
+	if in.Stdin && in.TTY && !f.detach && !isTerminal(a.stdin) {
 		return usagef("-t with -i needs a terminal, and standard input is none: leave -t out")
 	}
 	if c := spec.Task.Container; c != nil {
@@ -170,11 +112,13 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 		if err != nil {
 			return err
 		}
-		f.Expose = append(f.Expose, image.GetExposedPorts()...)
-		if f.PublishAll {
-			if spec.Ports, err = f.ports(); err != nil {
+		in.Expose = append(in.Expose, image.GetExposedPorts()...)
+		if in.PublishAll {
+			exposed, err := in.Spec(os.LookupEnv)
+			if err != nil {
 				return fmt.Errorf("the ports of image %s: %w", c.Image, err)
 			}
+			spec.Ports = exposed.Ports
 		}
 	}
 	cid, err := openCIDFile(f.cidFile)
@@ -189,7 +133,7 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	if err != nil {
 		return cid.discard(err)
 	}
-	if f.PublishAll && len(f.Expose) == 0 {
+	if in.PublishAll && len(in.Expose) == 0 {
 		fmt.Fprintln(a.stderr, "note: -P publishes the ports of --expose, and none is given")
 	}
 	if err := cid.write(string(s.ID)); err != nil {
@@ -199,7 +143,7 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 		fmt.Fprintln(a.stdout, s.ID)
 		return nil
 	}
-	return a.follow(ctx, local, s, following{interactive: f.Stdin, detachable: !f.remove, remove: f.remove})
+	return a.follow(ctx, local, s, following{interactive: in.Stdin, detachable: !f.remove, remove: f.remove})
 }
 
 // cidFile is the file of --cidfile, or nil.
@@ -317,4 +261,12 @@ func (a *app) completeRunNetwork(_ *cobra.Command, _ []string, prefix string) ([
 		out = append(out, "container:")
 	}
 	return out, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+// commandOrImage requires a command unless there is an image.
+func commandOrImage(cmd *cobra.Command, args []string) error {
+	if cmd.Flags().Changed("image") {
+		return nil
+	}
+	return atLeast("COMMAND")(cmd, args)
 }

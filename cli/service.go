@@ -1,15 +1,19 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
+	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -24,24 +28,20 @@ func (a *app) serviceCmd() *cobra.Command {
 
 func (a *app) serviceCreateCmd() *cobra.Command {
 	var (
-		f    serviceFlags
-		w    waitFlags
-		spec swarmnet.ServiceSpec
+		f *specflags.Flags
+		w waitFlags
 	)
-	cmd := &cobra.Command{Use: "create [FLAGS] -- COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a service", Args: serviceCommand(&f),
+	cmd := &cobra.Command{Use: "create [FLAGS] -- COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a service",
+		Args: func(cmd *cobra.Command, args []string) error { return serviceCommand(cmd, f, args) },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.readEnvFiles(a.stderr); err != nil {
-				return err
-			}
-			if err := f.applyCreate(&spec, args); err != nil {
+			if err := f.ReadFiles(a.stderr); err != nil {
 				return usageError{err}
 			}
-			if err := checkExternal(cmd, &spec); err != nil {
+			spec, err := f.ServiceSpec(args)
+			if err := cmp.Or(checkExternal(cmd, f, spec.Mode), err); err != nil {
 				return usageError{err}
 			}
-			if err := f.apply(cmd, true, &spec); err != nil {
-				return usageError{err}
-			}
+			unnamed := spec.Name == ""
 			control, err := a.control(cmd.Context())
 			if err != nil {
 				return err
@@ -54,7 +54,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 					return err
 				}
 			}
-			if err := a.pinImage(cmd.Context(), f.image, spec.Task.Container); err != nil {
+			if err := a.pinImage(cmd.Context(), f, spec.Task.Container); err != nil {
 				return err
 			}
 			m, err := control.CreateService(cmd.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)})
@@ -62,7 +62,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 				return a.explainNodeNetwork(cmd.Context(), spec, err)
 			}
 			fmt.Fprintln(a.stdout, m.GetId())
-			if f.name == "" && !w.quiet {
+			if unnamed && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
 			a.noteServiceNetworks(cmd.Context(), spec)
@@ -72,8 +72,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			return a.wait(cmd.Context(), w, m)
 		}}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
-	f.addCreate(cmd)
-	f.add(cmd)
+	f = specflags.Add(cmd, specflags.Create, a.lookups())
 	w.add(cmd)
 	return cmd
 }
@@ -225,7 +224,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 
 func (a *app) serviceUpdateCmd() *cobra.Command {
 	var (
-		f        serviceFlags
+		f        *specflags.Flags
 		rollback bool
 		w        waitFlags
 	)
@@ -239,40 +238,34 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			}
 			return a.rollbackService(cmd.Context(), args[0], w)
 		}
-		if err := f.readEnvFiles(a.stderr); err != nil {
-			return err
+		if err := f.ReadFiles(a.stderr); err != nil {
+			return usageError{err}
 		}
 		m, err := a.changeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
-			if err := checkExternal(cmd, s); err != nil {
+			had := len(s.Networks)
+			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
 				return usageError{err}
 			}
-			if err := f.applyUpdate(s, args[1:]); err != nil {
-				return usageError{err}
-			}
-			if err := a.editNetworks(cmd.Context(), s, f.networks, f.networkRm); err != nil {
+			if err := a.editNetworks(cmd.Context(), s, had, f.NetworksToLeave()); err != nil {
 				return err
 			}
-			if err := f.apply(cmd, false, s); err != nil {
-				return usageError{err}
-			}
-			return a.pinImage(cmd.Context(), f.image, s.Task.Container)
+			return a.pinImage(cmd.Context(), f, s.Task.Container)
 		})
 		if err != nil {
 			return err
 		}
 		fmt.Fprintln(a.stdout, args[0])
-		moved := slices.ContainsFunc([]string{"publish-add", "network-add", "network-rm"}, cmd.Flags().Changed)
+		moved := f.Changed("publish-add", "network-add", "network-rm")
 		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && moved && !w.quiet {
 			a.noteServiceNetworks(cmd.Context(), spec)
 		}
-		if (moved || f.policy.given()) && !w.quiet {
+		if (moved || f.Changed("allow-from", "allow-from-add", "allow-from-rm")) && !w.quiet {
 			a.notePolicy(cmd.Context(), m.GetSpec())
 		}
 		return a.wait(cmd.Context(), w, m)
 	}}
-	f.addUpdate(cmd)
+	f = specflags.Add(cmd, specflags.Update, a.lookups())
 	cmd.Flags().BoolVar(&rollback, "rollback", false, "undo the last change, like service rollback")
-	f.add(cmd)
 	w.add(cmd)
 	return cmd
 }
@@ -310,4 +303,45 @@ func (a *app) serviceRmCmd() *cobra.Command {
 			return err
 		})
 	}}
+}
+
+// checkRollbackAlone returns an error if service update has --rollback and a change, too.
+func checkRollbackAlone(cmd *cobra.Command, args []string) (err error) {
+	if len(args) > 1 {
+		return usagef("--rollback takes no COMMAND: it restores the previous one")
+	}
+	var waiting cobra.Command
+	new(waitFlags).add(&waiting)
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Name != "rollback" && waiting.Flags().Lookup(f.Name) == nil {
+			err = usagef("--rollback does not go with --%s: it restores all previous settings", f.Name)
+		}
+	})
+	return err
+}
+
+// pinImage adds the current digest to the image of --image, so that all tasks of the service run the same one. A remote
+// client asks the registry itself.
+func (a *app) pinImage(ctx context.Context, f *specflags.Flags, c *swarmnet.Container) error {
+	if !f.ResolvesImage() {
+		return nil
+	}
+	ref, err := swarmnet.ParseImage(c.Image)
+	if err != nil || ref.Digest != "" {
+		return err
+	}
+	if images, remote := a.images(ctx); remote == nil {
+		var r *pb.ResolveImageResponse
+		r, err = images.ResolveImage(ctx, &pb.ImageRequest{Image: c.Image, Pull: wire.PullPolicyToProto(c.Pull)})
+		if ref.Digest = r.GetDigest(); r.GetWarning() != "" {
+			fmt.Fprintln(a.stderr, "note:", r.GetWarning())
+		}
+	} else if c.Pull != swarmnet.PullNever {
+		ref.Digest, err = containerd.Registries{}.Resolve(ctx, ref)
+	}
+	if err != nil {
+		return fmt.Errorf("%s (--no-resolve-image leaves it to the nodes)", explain(err))
+	}
+	c.Image = ref.String()
+	return nil
 }

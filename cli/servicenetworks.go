@@ -10,12 +10,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/parse"
 )
 
-// editNetworks removes a service from networks and adds it to others. Any reference to a network is accepted.
-func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm []string) error {
-	on := slices.Clone(s.Networks)
+// editNetworks removes a service from the networks in rm, and resolves those that follow the had networks that it was
+// on. Any reference to a network is accepted.
+func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int, rm []string) error {
+	on := slices.Clone(s.Networks[:had])
 	for _, ref := range rm {
 		n, err := a.serviceNetwork(ctx, ref)
 		if err != nil {
@@ -27,11 +27,7 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm
 		}
 		on = left
 	}
-	atts, err := parse.Attachments(add)
-	if err != nil {
-		return usageError{err}
-	}
-	for _, att := range atts {
+	for _, att := range s.Networks[had:] {
 		n, err := a.serviceNetwork(ctx, string(att.Network))
 		if err := cmp.Or(err, n.forServices()); err != nil {
 			return err

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/swarmnet/swarmnet"
 )
 
@@ -24,14 +22,9 @@ func TestServiceUpdateLists(t *testing.T) {
 		return s
 	}
 	update := func(flags string) (swarmnet.ServiceSpec, error) {
-		var f serviceFlags
-		cmd := &cobra.Command{}
-		f.addUpdate(cmd)
-		if err := cmd.ParseFlags(strings.Fields(flags)); err != nil {
-			t.Fatal(err)
-		}
 		s := before()
-		return s, f.applyUpdate(&s, nil)
+		err := update(&s, strings.Fields("web "+flags)...)
+		return s, err
 	}
 	show := func(s swarmnet.ServiceSpec) string {
 		return fmt.Sprint(s.Labels, s.Task.Labels, s.Task.Env, s.Task.Hosts, s.Task.Placement.Constraints, len(s.Ports))

@@ -1,0 +1,178 @@
+package specflags
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
+)
+
+// draft has the fields that the rows write to. Optional parts of the spec, and flags that depend on each other, are
+// collected beside it until finish.
+type draft struct {
+	spec      *swarmnet.ServiceSpec
+	sandbox   parse.Sandbox
+	container swarmnet.Container
+	health    swarmnet.HealthCheck
+
+	healthCmd, healthHTTP        string
+	healthTCP                    uint16
+	noHealth, allowAll           bool
+	capAdd, capDrop              commaList
+	allowFrom, allowAdd, allowRm []string
+}
+
+func newDraft(s *swarmnet.ServiceSpec) *draft {
+	d := &draft{spec: s, health: swarmnet.HealthCheck{}.WithDefaults()}
+	d.sandbox.Restart, d.sandbox.StopTimeout = "no", -1
+	if s.Task.Container != nil {
+		d.container = *s.Task.Container
+	}
+	if s.Task.Health != nil {
+		d.health = *s.Task.Health
+	}
+	return d
+}
+
+// finish checks the flags against each other, and completes the spec.
+func (d *draft) finish(f *Flags) error {
+	if f.Changed("replicas") && d.spec.Mode == swarmnet.Global {
+		return errors.New("--replicas goes with a replicated service: a global one has a task on every node")
+	}
+	return cmp.Or(d.finishPolicy(), d.finishHealth(f),
+		EditCapabilities(&d.spec.Task.Privileges, "", d.capAdd, d.capDrop), d.finishContainer(f))
+}
+
+// finishContainer makes the command the container's arguments if there is an image.
+func (d *draft) finishContainer(f *Flags) error {
+	t := &d.spec.Task
+	if d.container.Image == "" {
+		if given := f.givenOf(needsImage); len(given) > 0 {
+			return fmt.Errorf("--%s goes with --image", given[0])
+		}
+		if f.Changed("init") && !d.container.Init {
+			return errors.New("--init=false is not possible without --image: process 1 of a sandbox is swarmnet's")
+		}
+		return nil
+	}
+	t.Container = &d.container
+	if len(t.Command) > 0 || f.cmd.ArgsLenAtDash() == 1 { // "SERVICE --" returns to the image's arguments
+		t.Container.Args, t.Command = t.Command, nil
+	}
+	return nil
+}
+
+func (d *draft) finishHealth(f *Flags) error {
+	t, h := &d.spec.Task, d.health
+	kinds, settings := f.givenOf(healthKind), f.givenOf(healthSetting)
+	switch all := slices.Concat(settings, kinds); {
+	case d.noHealth && len(all) > 0:
+		return fmt.Errorf("--no-healthcheck and --%s exclude each other", all[0])
+	case len(kinds) > 1:
+		return fmt.Errorf("--%s and --%s exclude each other", kinds[0], kinds[1])
+	case d.noHealth, len(kinds) == 1 && d.healthCmd == "" && d.healthTCP == 0 && d.healthHTTP == "":
+		t.Health = nil
+		return nil
+	case len(all) == 0:
+		return nil
+	case d.healthCmd != "":
+		h.Command, h.TCPPort, h.HTTPPath = []string{"/bin/sh", "-c", d.healthCmd}, 0, ""
+	case d.healthTCP != 0:
+		h.Command, h.TCPPort, h.HTTPPath = nil, d.healthTCP, ""
+	case d.healthHTTP != "":
+		port, path, _ := strings.Cut(d.healthHTTP, "/")
+		n, err := strconv.ParseUint(port, 10, 16)
+		h.Command, h.TCPPort, h.HTTPPath = nil, uint16(n), "/"+path
+		if err != nil || (swarmnet.HealthCheck{TCPPort: h.TCPPort, HTTPPath: h.HTTPPath}).Validate() != nil {
+			return fmt.Errorf("--health-http %q: a port and a path such as 80/healthz are wanted", d.healthHTTP)
+		}
+	case t.Health == nil:
+		return fmt.Errorf("--%s goes with --health-cmd, --health-tcp or --health-http", settings[0])
+	}
+	if h.Interval <= 0 || h.Timeout <= 0 {
+		return errors.New("--health-interval and --health-timeout must be above 0")
+	}
+	t.Health = &h
+	return nil
+}
+
+func (d *draft) finishPolicy() error {
+	s, given := d.spec, len(d.allowFrom)+len(d.allowAdd)+len(d.allowRm) > 0
+	switch {
+	case d.allowAll && given:
+		return errors.New("--allow-all removes the policy: it does not go with --allow-from, -add or -rm")
+	case d.allowAll:
+		s.AllowFrom = nil
+		return nil
+	case !given:
+		return nil
+	case len(d.allowFrom) > 0:
+		s.AllowFrom = d.allowFrom
+	case !s.HasPolicy():
+		return fmt.Errorf("service %s has no policy and accepts all clients: --allow-from gives it one", s.Name)
+	}
+	list, err1 := sources("allow-from", s.AllowFrom)
+	add, err2 := sources("allow-from-add", d.allowAdd)
+	rm, err3 := sources("allow-from-rm", d.allowRm)
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return err
+	}
+	for _, gone := range rm {
+		if !slices.Contains(list, gone) {
+			return fmt.Errorf("--allow-from-rm %q: the policy has no such source, see `swarmnet service policies`",
+				gone)
+		}
+	}
+	list = append(slices.DeleteFunc(list, func(text string) bool { return slices.Contains(rm, text) }), add...)
+	if len(list) == 0 { // an empty list would allow all clients
+		list = []string{s.Name}
+	}
+	slices.Sort(list)
+	s.AllowFrom = slices.Compact(list)
+	return nil
+}
+
+// sources returns the values of a flag in their canonical form.
+func sources(flag string, texts []string) (out []string, err error) {
+	for _, text := range texts {
+		s, err := swarmnet.ParseSource(text)
+		if err != nil {
+			return nil, fmt.Errorf("--%s: %w", flag, err)
+		}
+		out = append(out, s.String())
+	}
+	return out, nil
+}
+
+// EditCapabilities applies the flags PREFIXcap-add and PREFIXcap-drop. They take precedence over the lists in p.
+func EditCapabilities(p *swarmnet.Privileges, prefix string, add, drop []string) error {
+	reset := func(s string) bool { return strings.EqualFold(s, "RESET") }
+	read := func(into *[]string, flag string, args []string) error {
+		names := keyed(into, parse.Capability, func(name string) string { return name }, nil)
+		return names.set(prefix+flag, slices.DeleteFunc(slices.Clone(args), reset))
+	}
+	var given swarmnet.Privileges
+	if err := cmp.Or(read(&given.CapAdd, "cap-add", add), read(&given.CapDrop, "cap-drop", drop)); err != nil {
+		return err
+	}
+	named := slices.Concat(given.CapAdd, given.CapDrop)
+	if slices.ContainsFunc(slices.Concat(add, drop), reset) || slices.Contains(named, swarmnet.AllCapabilities) {
+		p.CapAdd, p.CapDrop = nil, nil
+	}
+	merge := func(list, more, opposite []string) []string {
+		list = slices.DeleteFunc(list, func(name string) bool { return slices.Contains(opposite, name) })
+		for _, name := range more {
+			if !slices.Contains(list, name) {
+				list = append(list, name)
+			}
+		}
+		return list
+	}
+	p.CapAdd, p.CapDrop = merge(p.CapAdd, given.CapAdd, given.CapDrop), merge(p.CapDrop, given.CapDrop, given.CapAdd)
+	return given.Validate()
+}

@@ -1,0 +1,194 @@
+package specflags
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
+)
+
+var errNoEntry = errors.New("the service has no such entry")
+
+// list returns a repeatable flag that is NAME-add and NAME-rm in `service update`.
+func list(add, remove func(flag string, args []string) error) value {
+	v := custom(nil, add)
+	v.list, v.remove = true, remove
+	return v
+}
+
+// each calls do for all values of a flag. Its errors get the flag and the value as a prefix.
+func each(do func(arg string) error) func(flag string, args []string) error {
+	return func(flag string, args []string) error {
+		for _, arg := range args {
+			if err := do(arg); err != nil {
+				return badValue(flag, arg, err)
+			}
+		}
+		return nil
+	}
+}
+
+// keyed is a list in which each element has another key. A new element replaces the one with its key. keyIn returns
+// the key in a value of NAME-rm, which must exist.
+func keyed[T any](field *[]T, parse func(string) (T, error), key func(T) string, keyIn func(string) string) value {
+	index := func(k string) int { return slices.IndexFunc(*field, func(v T) bool { return key(v) == k }) }
+	return list(each(func(arg string) error {
+		v, err := parse(arg)
+		if err != nil {
+			return err
+		}
+		if i := index(key(v)); i >= 0 {
+			(*field)[i] = v
+		} else {
+			*field = append(*field, v)
+		}
+		return nil
+	}), each(func(arg string) error {
+		i := index(keyIn(arg))
+		if i < 0 {
+			return errNoEntry
+		}
+		*field = slices.Delete(*field, i, i+1)
+		return nil
+	}))
+}
+
+func beforeEquals(s string) string {
+	key, _, _ := strings.Cut(s, "=")
+	return key
+}
+
+func ulimits(field *[]swarmnet.Ulimit) value {
+	return keyed(field, parse.Ulimit, func(u swarmnet.Ulimit) string { return u.Name }, beforeEquals)
+}
+
+// PutUlimits adds the values of a flag to a list. Each replaces the ulimit with its name.
+func PutUlimits(field *[]swarmnet.Ulimit, flag string, args []string) error {
+	return ulimits(field).set(flag, args)
+}
+
+// labels is a map of KEY=VALUE. Removing a missing key is no error.
+func labels(field *map[string]string) value {
+	v := list(func(flag string, args []string) error {
+		added, err := parse.Labels(flag, args)
+		if *field == nil {
+			*field = map[string]string{}
+		}
+		maps.Copy(*field, added)
+		return err
+	}, each(func(key string) error {
+		delete(*field, key)
+		return nil
+	}))
+	v.removeLast = true
+	return v
+}
+
+// settings is like labels, but a key must exist to be removed.
+func settings(field *map[string]string) value {
+	v := labels(field)
+	v.removeLast, v.remove = false, each(func(arg string) error {
+		if _, ok := (*field)[beforeEquals(arg)]; !ok {
+			return errNoEntry
+		}
+		delete(*field, beforeEquals(arg))
+		return nil
+	})
+	return v
+}
+
+// variables is like labels, for an environment.
+func variables(env *[]string) value {
+	v := list(func(_ string, args []string) (err error) {
+		*env, err = parse.Env(slices.Concat(*env, args), os.LookupEnv)
+		return err
+	}, each(func(key string) error {
+		*env = slices.DeleteFunc(*env, func(kv string) bool { return beforeEquals(kv) == key })
+		return nil
+	}))
+	v.removeLast = true
+	return v
+}
+
+// appendAll returns the function that appends all values of a flag to a list.
+func appendAll[T any](field *[]T, parse func([]string) ([]T, error)) func(string, []string) error {
+	return func(_ string, args []string) error {
+		added, err := parse(args)
+		*field = append(*field, added...)
+		return err
+	}
+}
+
+// drop deletes the matching elements of a list, and reports whether there were any.
+func drop[T any](field *[]T, match func(T) bool) bool {
+	before := len(*field)
+	*field = slices.DeleteFunc(*field, match)
+	return len(*field) < before
+}
+
+func hosts(field *[]swarmnet.HostEntry) value {
+	edit := func(do func(swarmnet.HostEntry) error) func(string, []string) error {
+		return func(flag string, args []string) error {
+			for _, arg := range args {
+				h, err := parse.Host(flag, arg)
+				if err != nil {
+					return err
+				}
+				if err := do(h); err != nil {
+					return badValue(flag, arg, err)
+				}
+			}
+			return nil
+		}
+	}
+	return list(edit(func(h swarmnet.HostEntry) error {
+		*field = append(*field, h)
+		return nil
+	}), edit(func(gone swarmnet.HostEntry) error {
+		if !drop(field, func(h swarmnet.HostEntry) bool { return h == gone }) {
+			return errNoEntry
+		}
+		return nil
+	}))
+}
+
+func constraints(field *[]string) value {
+	had := slices.Clone(*field)
+	add := appendAll(field, func(args []string) ([]string, error) { return args, nil })
+	return list(add, each(func(arg string) error {
+		if !slices.Contains(had, arg) {
+			return fmt.Errorf("the service has no such constraint, it has %q", had)
+		}
+		drop(field, func(c string) bool { return c == arg })
+		return nil
+	}))
+}
+
+func ports(field *[]swarmnet.PortSpec) value {
+	return list(appendAll(field, parse.AllPublish), func(flag string, args []string) error {
+		for _, arg := range args {
+			gone, err := parse.Publish(arg)
+			if err != nil {
+				return fmt.Errorf("--%s: %w", flag, err)
+			}
+			targets := map[swarmnet.PortSpec]bool{}
+			for _, p := range gone {
+				targets[parse.Target(p)] = true
+			}
+			if !drop(field, func(p swarmnet.PortSpec) bool { return targets[parse.Target(p)] }) {
+				return badValue(flag, arg, errors.New("the service does not publish it"))
+			}
+		}
+		return nil
+	})
+}
+
+// networks removes nothing: see NetworksToLeave.
+func networks(field *[]swarmnet.NetworkAttachment) value {
+	return list(appendAll(field, parse.Attachments), func(string, []string) error { return nil })
+}

@@ -1,0 +1,282 @@
+package specflags
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
+)
+
+// table returns all rows, with the fields of d. Flags are applied in this order, after those that remove. In a help
+// text, a word in backticks becomes the name of the value.
+func (d *draft) table(l Lookups) []row {
+	return slices.Concat(d.serviceRows(l), d.networkRows(l), d.processRows(l), d.containerRows(l), d.healthRows(),
+		d.resourceRows(), d.confinementRows(), d.restartRows(), d.placementRows(),
+		rolloutRows("update", &d.spec.Update), rolloutRows("rollback", &d.spec.Rollback))
+}
+
+func (d *draft) serviceRows(l Lookups) []row {
+	s, in := d.spec, &d.sandbox
+	return []row{
+		{run: "name", service: "name", only: Create, value: plain(&s.Name), sandbox: plain(&in.Name), group: external,
+			help:    "name of the service (default: a generated one)",
+			runHelp: "name of the sandbox (default: a generated one)"},
+		{service: "mode", only: Create, value: enum(&s.Mode, swarmnet.ParseServiceMode), group: external,
+			help: "replicated, global or external"},
+		{service: "replicas", value: plain(&s.Replicas), help: "number of tasks"},
+		{service: "force", only: Update, value: counter(&s.Task.ForceUpdate),
+			help: "replace the tasks even if nothing has changed"},
+		{service: "label,l", value: labels(&s.Labels), group: external,
+			help:       "KEY=VALUE label of the service; repeatable",
+			updateHelp: "KEY=VALUE label of the service to set; repeatable",
+			rmHelp:     "KEY of a label of the service to remove; repeatable"},
+		{run: "label,l", service: "container-label", value: labels(&s.Task.Labels), sandbox: plain(&in.Labels),
+			help:       "KEY=VALUE label of the tasks; repeatable",
+			runHelp:    "KEY=VALUE, or swarmnet.service=SERVICE to join an external service on its network; repeatable",
+			updateHelp: "KEY=VALUE label of the tasks to set; repeatable",
+			rmHelp:     "KEY of a label of the tasks to remove; repeatable"},
+		{run: "label-file", sandbox: linesOfFiles(plain(&in.LabelLines)), complete: files,
+			help: "file with a KEY=VALUE on each line; --label takes precedence; repeatable"},
+		{service: "allow-from", value: plain(&d.allowFrom), group: external, complete: l.Services,
+			help: "accept only these clients: a SERVICE, ADDRESS or CIDR; repeatable"},
+		{service: "allow-from-add", only: Update, value: plain(&d.allowAdd), group: external, complete: l.Services,
+			help: "SERVICE, ADDRESS or CIDR to add to the policy; repeatable"},
+		{service: "allow-from-rm", only: Update, value: plain(&d.allowRm), group: external, complete: l.Allowed,
+			help: "SERVICE, ADDRESS or CIDR to remove from the policy; repeatable"},
+		{service: "allow-all", only: Update, value: plain(&d.allowAll), group: external,
+			help: "remove the policy, and accept all clients"},
+	}
+}
+
+func (d *draft) networkRows(l Lookups) []row {
+	s, t, in := d.spec, &d.spec.Task, &d.sandbox
+	return []row{
+		{run: "network", service: "network", value: networks(&s.Networks), sandbox: plain(&in.Networks),
+			group: external, complete: l.ServiceNetworks, completeRm: l.ServiceNetworks, completeRun: l.SandboxNetworks,
+			help: "network to join: NETWORK[,alias=NAME…], or host; repeatable",
+			runHelp: "NETWORK[,alias=NAME…][,ip=…][,ip6=…][,mac-address=…][,gw-priority=N], none, host or " +
+				"container:NAME; repeatable (default bridge)",
+			updateHelp: "network to join: NETWORK[,alias=NAME…]; repeatable",
+			rmHelp:     "network to leave; repeatable"},
+		{run: "ip", sandbox: plain(&in.IP), help: "fixed IPv4 address on the first network"},
+		{run: "ip6", sandbox: plain(&in.IP6), help: "fixed IPv6 address on the first network"},
+		{run: "mac-address", sandbox: plain(&in.MAC), help: "Ethernet address on the first network"},
+		{run: "network-alias", sandbox: plain(&in.Aliases), help: "additional name on the first network; repeatable"},
+		{service: "endpoint-mode", value: enum(&s.EndpointMode, swarmnet.ParseEndpointMode), group: external,
+			help: "vip (one virtual address) or dnsrr (the addresses of all tasks)"},
+		{run: "publish,p", service: "publish,p", value: ports(&s.Ports), sandbox: plain(&in.Publish),
+			group: external, complete: begins("published=", "target="),
+			help: "[PUB:]TARGET[/PROTO], or published=,target=,protocol=,mode=ingress|host,ip=; repeatable",
+			runHelp: "[[IP:][PUBLISHED]:]TARGET[/PROTO], also with ranges (FROM-TO:TARGET takes the first free " +
+				"port), or published=,target=,protocol=,ip=; repeatable",
+			updateHelp: "port to publish; repeatable",
+			rmHelp:     "TARGET[/PROTO] of a port to unpublish; repeatable"},
+		{run: "expose", sandbox: plain(&in.Expose),
+			help: "PORT[-PORT][/PROTO] that the command listens on, for -P; repeatable"},
+		{run: "publish-all,P", sandbox: plain(&in.PublishAll),
+			help: "publish each port of --expose and the image on a free port"},
+		{run: "hostname,h", service: "hostname", value: plain(&t.Hostname), sandbox: plain(&in.Hostname),
+			help:    "hostname inside and on its networks; may contain placeholders such as {{.Task.Slot}}",
+			runHelp: "hostname inside"},
+		{run: "dns", service: "dns", value: converted(&t.DNS.Servers, parse.Addrs), sandbox: plain(&in.DNS),
+			help:    "name server for names outside the cluster; repeatable",
+			runHelp: "name server for names outside the cluster, queried from the sandbox; repeatable"},
+		{run: "dns-search", service: "dns-search", value: plain(&t.DNS.Search), sandbox: plain(&in.DNSSearch),
+			help: "search domain; repeatable"},
+		{run: "dns-option", service: "dns-option", value: plain(&t.DNS.Options), sandbox: plain(&in.DNSOptions),
+			help: "resolver option; repeatable", runHelp: "resolver option, as in resolv.conf; repeatable"},
+		{run: "add-host", service: "host", value: hosts(&t.Hosts), sandbox: plain(&in.Hosts),
+			help: "NAME:ADDRESS or NAME:host-gateway for the hosts file; repeatable " +
+				"(to choose a daemon, put --host before `service`)",
+			runHelp:    "NAME:ADDRESS or NAME:host-gateway for the hosts file; repeatable",
+			updateHelp: "NAME:ADDRESS to add to the hosts file; repeatable",
+			rmHelp:     "NAME:ADDRESS to remove from the hosts file; repeatable"},
+	}
+}
+
+func (d *draft) processRows(l Lookups) []row {
+	t, in := &d.spec.Task, &d.sandbox
+	return []row{
+		{run: "interactive,i", sandbox: plain(&in.Stdin), help: "pass standard input on; with -d, keep it open"},
+		{run: "tty,t", sandbox: plain(&in.TTY), help: "allocate a terminal"},
+		{run: "env-file", service: "env-file", complete: files,
+			value: linesOfFiles(variables(&t.Env)), sandbox: linesOfFiles(plain(&in.EnvLines)),
+			help:    "file with a KEY=VALUE or KEY on each line; repeatable",
+			runHelp: "file with a KEY=VALUE or KEY on each line; --env takes precedence; repeatable"},
+		{run: "env,e", service: "env,e", value: variables(&t.Env), sandbox: plain(&in.Env),
+			help:       "KEY=VALUE, or KEY to pass on its value from this environment; repeatable",
+			updateHelp: "KEY=VALUE variable to set; repeatable",
+			rmHelp:     "KEY of a variable to remove; repeatable"},
+		{run: "user,u", service: "user,u", value: converted(&t.User, ignoreFlag(parse.User)), sandbox: plain(&in.User),
+			help: "run as NAME|UID[:GROUP|GID] (default: the image's or the daemon's user)"},
+		{run: "workdir,w", service: "workdir,w", value: plain(&t.Dir), sandbox: plain(&in.Dir), complete: dirs,
+			help: "working directory of the command", runHelp: "working directory"},
+		{run: "stop-signal", service: "stop-signal", value: plain(&t.StopSignal), sandbox: plain(&in.StopSignal),
+			complete: l.Signals, help: "signal that stops a task (default SIGTERM)",
+			runHelp: "signal that stops the command (default SIGTERM)"},
+		{service: "stop-grace-period", value: duration(&t.StopGracePeriod),
+			help: "time between the stop signal and SIGKILL"},
+		{run: "stop-timeout", sandbox: plain(&in.StopTimeout),
+			help: "seconds between the stop signal and SIGKILL; -1: 10"},
+	}
+}
+
+func (d *draft) containerRows(l Lookups) []row {
+	c := &d.container
+	image := func(flag, name string) (string, error) {
+		ref, err := swarmnet.ParseImage(name)
+		if err != nil {
+			return "", fmt.Errorf("--%s: %w", flag, err)
+		}
+		return ref.String(), nil
+	}
+	program := func(name string) ([]string, error) { return []string{name}, nil }
+	return []row{
+		{run: "image", service: "image", value: converted(&c.Image, image), complete: l.Images,
+			help: "run in a container of this image, on containerd; COMMAND is then optional"},
+		{run: "pull", service: "pull", value: enum(&c.Pull, swarmnet.ParsePullPolicy), group: needsImage,
+			help: "when to ask the registry for the image: missing, always or never"},
+		{run: "entrypoint", service: "entrypoint", value: parsed(&c.Entrypoint, program), group: needsImage,
+			help: "`program` that replaces the image's entrypoint; empty: none"},
+		{run: "read-only", service: "read-only", value: plain(&c.ReadOnly), group: needsImage,
+			help: "refuse writes to the image's files"},
+		{run: "init", service: "init", value: plain(&c.Init),
+			help: "reap ended child processes; without --image this is always done"},
+		{service: "no-resolve-image", value: plain(new(bool)), group: needsImage, // see ResolvesImage
+			help: "do not tie the image's tag to its current digest"},
+	}
+}
+
+func (d *draft) healthRows() []row {
+	h := &d.health
+	return []row{
+		{run: "health-cmd", service: "health-cmd", value: plain(&d.healthCmd), group: healthKind,
+			help: "health check: a /bin/sh command; exit status 0 means healthy"},
+		{run: "health-tcp", service: "health-tcp", value: plain(&d.healthTCP), group: healthKind,
+			help: "health check: a TCP port that must accept connections"},
+		{run: "health-http", service: "health-http", value: plain(&d.healthHTTP), group: healthKind,
+			help: "health check: PORT[/PATH] where a GET must have a status from 200 to 399"},
+		{run: "health-interval", service: "health-interval", value: plain(&h.Interval), group: healthSetting,
+			help: "time between two health checks"},
+		{run: "health-timeout", service: "health-timeout", value: plain(&h.Timeout), group: healthSetting,
+			help: "timeout of a health check"},
+		{run: "health-retries", service: "health-retries", value: plain(&h.Retries), group: healthSetting,
+			help: "number of failed checks in a row that make a task unhealthy"},
+		{run: "health-start-period", service: "health-start-period", value: duration(&h.StartPeriod),
+			group: healthSetting, help: "time after the start during which failed checks do not count"},
+		{run: "no-healthcheck", service: "no-healthcheck", value: plain(&d.noHealth), help: "have no health check"},
+	}
+}
+
+func (d *draft) resourceRows() []row {
+	t := &d.spec.Task
+	limit, reserve := &t.Resources.Limits, &t.Resources.Reservations
+	return []row{
+		{run: "cpus", service: "limit-cpu", value: parsed(&limit.NanoCPUs, parse.NanoCPUs),
+			help: "limit of processor time, as a `number` of processors such as 0.5; 0: none"},
+		{run: "memory,m", service: "limit-memory", value: parsed(&limit.MemoryBytes, parse.Bytes),
+			help: "limit of memory and swap, as a `size` such as 512m; 0: none"},
+		{run: "pids-limit", service: "limit-pids", value: parsed(&limit.Pids, parse.Pids),
+			help: "limit of the `number` of processes and threads; 0: none"},
+		{service: "reserve-cpu", value: parsed(&reserve.NanoCPUs, parse.NanoCPUs),
+			help: "`number` of processors that the scheduler sets aside for each task"},
+		{service: "reserve-memory", value: parsed(&reserve.MemoryBytes, parse.Bytes),
+			help: "`size` of the memory that the scheduler sets aside for each task"},
+		{run: "oom-score-adj", service: "oom-score-adj", value: plain(&t.OOMScoreAdj),
+			help: "-1000 to 1000; a host without free memory kills high scores first"},
+		{run: "ulimit", service: "ulimit", value: ulimits(&t.Ulimits),
+			complete: CompleteUlimits(), completeRm: oneOf(swarmnet.UlimitNames()...),
+			help:   "NAME=SOFT[:HARD], such as nofile=1024:4096; repeatable",
+			rmHelp: "NAME of a ulimit to remove; repeatable"},
+	}
+}
+
+func (d *draft) confinementRows() []row {
+	t := &d.spec.Task
+	mounts := func(parse func(string) (swarmnet.Mount, error)) value {
+		return keyed(&t.Mounts, parse, func(m swarmnet.Mount) string { return m.Target }, path.Clean)
+	}
+	security := each(func(option string) error {
+		on, err := parse.NoNewPrivileges(option)
+		t.Privileges.NoNewPrivileges = &on
+		return err
+	})
+	return []row{
+		{run: "cap-add", service: "cap-add", value: plain(&d.capAdd), complete: CompleteCapabilities(),
+			help: "capability to grant, such as NET_RAW, or ALL; repeatable",
+			updateHelp: "capability to grant, such as NET_RAW, or ALL; repeatable; " +
+				"RESET returns to the node's default"},
+		{run: "cap-drop", service: "cap-drop", value: plain(&d.capDrop), complete: CompleteCapabilities(),
+			help:       "capability to take away, or ALL; repeatable",
+			updateHelp: "capability to take away, or ALL; repeatable; RESET returns to the node's default"},
+		{run: "security-opt", service: "security-opt", value: custom(nil, security),
+			complete: oneOf("no-new-privileges", "no-new-privileges=false"),
+			help:     "no-new-privileges[=false]: set-user-id programs gain no rights (default: the daemon's setting)"},
+		{run: "sysctl", service: "sysctl", value: settings(&t.Sysctls),
+			complete: begins("net.core.", "net.ipv4.", "net.ipv6.", "kernel.", "fs.mqueue."),
+			help:     "KEY=VALUE, such as net.core.somaxconn=8192; repeatable",
+			rmHelp:   "KEY of a sysctl to remove; repeatable"},
+		{run: "tmpfs", service: "tmpfs", value: mounts(parse.Tmpfs), complete: dirs,
+			help: "private directory in memory: PATH[:size=,mode=,uid=,gid=,exec,ro]; repeatable"},
+		{run: "volume,v", service: "volume,v", only: Create, value: mounts(parse.Volume), complete: files,
+			help: "VOLUME:PATH[:ro], or /SOURCE:PATH[:ro] to bind; repeatable"},
+		{run: "mount", service: "mount", value: mounts(parse.Mount),
+			complete: begins("type=bind,source=", "type=volume,source=", "type=tmpfs,target="), completeRm: dirs,
+			help:   "type=bind|volume,source=PATH|NAME,target=PATH[,readonly] or type=tmpfs,target=PATH; repeatable",
+			rmHelp: "target PATH of a mount or tmpfs to remove; repeatable"},
+	}
+}
+
+func (d *draft) restartRows() []row {
+	r := &d.spec.Task.Restart
+	return []row{
+		{run: "restart", sandbox: plain(&d.sandbox.Restart),
+			complete: oneOf("no", "on-failure", "always", "unless-stopped"),
+			help:     "restart policy: no, on-failure[:N], always or unless-stopped"},
+		{service: "restart-condition", value: enum(&r.Condition, swarmnet.ParseRestartCondition),
+			help: "restart ended tasks: any, on-failure or none"},
+		{service: "restart-delay", value: duration(&r.Delay), help: "time until an ended task is restarted"},
+		{service: "restart-window", value: duration(&r.Window),
+			help: "period for --restart-max-attempts; 0: unlimited"},
+		{service: "restart-max-attempts", value: plain(&r.MaxAttempts),
+			help: "maximum number of restarts; 0: no limit"},
+	}
+}
+
+func (d *draft) placementRows() []row {
+	p := &d.spec.Task.Placement
+	spread := keyed(&p.Spread, parse.Spread, func(key string) string { return "spread=" + key }, strings.TrimSpace)
+	return []row{
+		{service: "constraint", value: constraints(&p.Constraints),
+			complete:   begins("node.id==", "node.hostname==", "node.role==", "node.labels."),
+			help:       "condition on the nodes for tasks, such as node.labels.zone==a; repeatable",
+			updateHelp: "constraint to add; repeatable",
+			rmHelp:     "constraint to remove; repeatable"},
+		{service: "placement-pref", value: spread,
+			complete: begins("spread=node.labels."), completeRm: begins("spread=node.labels."),
+			help:   "spread=node.labels.NAME: spread the tasks evenly over the values of a label; repeatable",
+			rmHelp: "placement preference to remove; repeatable"},
+		{service: "replicas-max-per-node", value: plain(&p.MaxPerNode),
+			help: "maximum number of tasks on one node; 0: no limit"},
+	}
+}
+
+// rolloutRows returns the rows --update-… or --rollback-…, which control how tasks are replaced.
+func rolloutRows(prefix string, c *swarmnet.UpdateConfig) []row {
+	return []row{
+		{service: prefix + "-parallelism", value: plain(&c.Parallelism),
+			help: "number of tasks to replace at the same time; 0: all"},
+		{service: prefix + "-delay", value: duration(&c.Delay), help: "time between two batches of tasks"},
+		{service: prefix + "-monitor", value: duration(&c.Monitor),
+			help: "time during which the failure of a new task counts"},
+		{service: prefix + "-order", value: enum(&c.Order, swarmnet.ParseUpdateOrder),
+			help: "stop-first or start-first: which of the old and the new task goes first"},
+		{service: prefix + "-failure-action", value: enum(&c.FailureAction, swarmnet.ParseFailureAction),
+			help: "after too many failures: pause, continue or rollback"},
+		{service: prefix + "-max-failure-ratio", value: ratio(&c.MaxFailureRatio),
+			help: "accepted share of failed tasks, from 0 to 1"},
+	}
+}
