@@ -1,10 +1,8 @@
 package dockerview
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
-	"time"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -13,26 +11,12 @@ import (
 func Container(s swarmnet.Sandbox, bound []swarmnet.PortSpec, networks Networks) Object {
 	t := s.Spec.Task
 	program, args := splitCommand(t)
-	exposed := Object{}
-	for target := range bindings(s.Spec.Ports) {
-		exposed[target] = Object{}
-	}
-	hostname := t.Hostname
-	if s.Spec.Mode == swarmnet.ModeNetworks || s.Spec.Mode == swarmnet.ModeNone {
-		hostname = cmp.Or(hostname, swarmnet.ShortID(s.ID))
-	}
 	return Object{
 		"Id": s.ID, "Name": "/" + s.Spec.Name, "Created": stamp(s.Meta.CreatedAt), "RestartCount": s.Restarts,
 		"Path": program, "Args": args, "Image": program,
 		"State": state(s), "HostConfig": hostConfig(s.Spec, networks),
 		"NetworkSettings": networkSettings(s.Endpoints, bound, networks),
-		"Config": Object{
-			"Image": program, "Cmd": container(t).Args, "Entrypoint": container(t).Entrypoint,
-			"Env": t.Env, "WorkingDir": t.Dir, "User": t.User, "Hostname": hostname,
-			"Labels": t.Labels, "Tty": t.TTY, "OpenStdin": t.Stdin, "ExposedPorts": exposed,
-			"Healthcheck": healthcheck(t.Health), "StopSignal": t.StopSignal,
-			"StopTimeout": int64(cmp.Or(t.StopGracePeriod, swarmnet.DefaultStopGracePeriod) / time.Second),
-		},
+		"Config":          config(s),
 		"Mounts": each(t.Mounts, func(m swarmnet.Mount) Object {
 			return Object{"Type": m.Type, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly}
 		}),
@@ -53,37 +37,6 @@ func state(s swarmnet.Sandbox) Object {
 		o["Health"] = Object{"Status": s.Status.Health}
 	}
 	return o
-}
-
-func hostConfig(s swarmnet.SandboxSpec, networks Networks) Object {
-	mode := s.Mode.String()
-	switch {
-	case s.Mode == swarmnet.ModeShared:
-		mode += ":" + string(s.SharedWith)
-	case len(s.Networks) > 0:
-		mode = networks.name(s.Networks[0].Network)
-	case s.Mode == swarmnet.ModeNetworks:
-		mode = "default"
-	}
-	t := s.Task
-	restart := "no"
-	switch {
-	case s.StartWithDaemon:
-		restart = "always"
-	case t.Restart.Condition == swarmnet.RestartAny:
-		restart = "unless-stopped"
-	case t.Restart.Condition == swarmnet.RestartOnFailure:
-		restart = "on-failure"
-	}
-	limits := t.Resources.Limits
-	return Object{
-		"NetworkMode": mode, "PortBindings": bindings(s.Ports), "AutoRemove": s.AutoRemove,
-		"RestartPolicy": Object{"Name": restart, "MaximumRetryCount": t.Restart.MaxAttempts},
-		"Dns":           t.DNS.Servers, "DnsSearch": t.DNS.Search, "DnsOptions": t.DNS.Options,
-		"ExtraHosts": each(t.Hosts, func(h swarmnet.HostEntry) string { return h.Name + ":" + h.Addr.String() }),
-		"Memory":     limits.MemoryBytes, "NanoCpus": limits.NanoCPUs, "PidsLimit": limits.Pids,
-		"CapAdd": t.Privileges.CapAdd, "CapDrop": t.Privileges.CapDrop, "Sysctls": t.Sysctls, "Ulimits": t.Ulimits,
-	}
 }
 
 // bindings returns the host's side of ports by their targets, such as "80/tcp".

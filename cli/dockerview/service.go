@@ -1,7 +1,6 @@
 package dockerview
 
 import (
-	"fmt"
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
@@ -66,84 +65,15 @@ func endpointSpec(s swarmnet.ServiceSpec) Object {
 }
 
 func port(p swarmnet.PortSpec) Object {
-	return Object{"Protocol": p.Protocol, "TargetPort": p.Target, "PublishedPort": p.Published, "PublishMode": p.Mode}
+	return Object{
+		"Name": p.Name, "Protocol": p.Protocol, "TargetPort": p.Target, "PublishedPort": p.Published,
+		"PublishMode": p.Mode,
+	}
 }
 
 func rollout(u swarmnet.UpdateConfig) Object {
 	return Object{
 		"Parallelism": u.Parallelism, "Delay": int64(u.Delay), "FailureAction": u.FailureAction,
 		"Monitor": int64(u.Monitor), "MaxFailureRatio": u.MaxFailureRatio, "Order": u.Order,
-	}
-}
-
-func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Object {
-	program, args := splitCommand(t)
-	r := t.Restart
-	c := container(t)
-	return Object{
-		"ContainerSpec": Object{
-			"Command": c.Entrypoint, "ReadOnly": c.ReadOnly, "Init": c.Init,
-			"Image": program, "Args": args, "Env": t.Env, "Dir": t.Dir, "User": t.User, "Hostname": t.Hostname,
-			"Labels": t.Labels, "StopSignal": t.StopSignal, "StopGracePeriod": int64(t.StopGracePeriod),
-			"Healthcheck": healthcheck(t.Health), "Mounts": t.Mounts, "Sysctls": t.Sysctls, "Ulimits": t.Ulimits,
-			"CapabilityAdd": t.Privileges.CapAdd, "CapabilityDrop": t.Privileges.CapDrop,
-			"Hosts":     each(t.Hosts, func(h swarmnet.HostEntry) string { return h.Addr.String() + " " + h.Name }),
-			"DNSConfig": Object{"Nameservers": t.DNS.Servers, "Search": t.DNS.Search, "Options": t.DNS.Options},
-		},
-		"RestartPolicy": Object{
-			"Condition": r.Condition, "Delay": int64(r.Delay), "MaxAttempts": r.MaxAttempts, "Window": int64(r.Window),
-		},
-		"Placement": Object{
-			"Constraints": t.Placement.Constraints, "MaxReplicas": t.Placement.MaxPerNode,
-			"Preferences": each(t.Placement.Spread, func(key string) Object {
-				return Object{"Spread": Object{"SpreadDescriptor": key}}
-			}),
-		},
-		"Networks": each(networks, func(n swarmnet.NetworkAttachment) Object {
-			return Object{"Target": n.Network, "Aliases": n.Aliases}
-		}),
-		"Resources": t.Resources, "ForceUpdate": t.ForceUpdate,
-	}
-}
-
-// Image returns the image of a task, or else its program.
-func Image(t swarmnet.TaskSpec) string {
-	program, _ := splitCommand(t)
-	return program
-}
-
-// container returns the settings of a container. A program of the host has those that come closest.
-func container(t swarmnet.TaskSpec) swarmnet.Container {
-	if t.Container == nil {
-		return swarmnet.Container{Args: t.Command, Init: true}
-	}
-	return *t.Container
-}
-
-func splitCommand(t swarmnet.TaskSpec) (program string, args []string) {
-	if c := t.Container; c != nil {
-		return c.Image, c.Args
-	}
-	if len(t.Command) == 0 {
-		return "", nil
-	}
-	return t.Command[0], t.Command[1:]
-}
-
-func healthcheck(check *swarmnet.HealthCheck) any {
-	if check == nil {
-		return nil
-	}
-	h := check.WithDefaults()
-	test := append([]string{"CMD"}, h.Command...)
-	if h.TCPPort != 0 {
-		test = []string{"TCP", fmt.Sprint(h.TCPPort)}
-	}
-	if h.HTTPPath != "" {
-		test = []string{"HTTP", fmt.Sprint(h.TCPPort, h.HTTPPath)}
-	}
-	return Object{
-		"Test": test, "Interval": int64(h.Interval), "Timeout": int64(h.Timeout), "Retries": h.Retries,
-		"StartPeriod": int64(h.StartPeriod),
 	}
 }
