@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -32,7 +33,7 @@ Like docker attach, with these differences:
   - There is no --detach-keys and no --sig-proxy.`,
 		Example: "  swarmnet run -dit --name box -- sh\n  swarmnet attach box",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, local, err := a.sandbox(cmd.Context(), args[0])
+			s, local, err := a.ops().Sandbox(cmd.Context(), args[0])
 			if err == nil {
 				err = a.follow(cmd.Context(), local, s, following{interactive: s.Spec.Task.Stdin && !noStdin, detachable: true, fromNow: true})
 			}
@@ -75,11 +76,11 @@ func (a *app) follow(ctx context.Context, local pb.LocalClient, s sandboxInfo, f
 	if err != nil {
 		return err
 	}
-	if s, err = sandboxFrom(m); err != nil {
+	if s, err = ops.SandboxFrom(m); err != nil {
 		return err
 	}
 	if f.remove { // reached only if the sandbox has ended, not if the connection to the daemon was lost
-		if err := removeSandbox(ctx, local, s.ID); err != nil {
+		if err := ops.RemoveSandbox(ctx, local, s.ID); err != nil {
 			return err
 		}
 	}

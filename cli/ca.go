@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/cli/view"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/textfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -139,7 +140,7 @@ func (a *app) rootStatus(ctx context.Context) (s rootStatus, err error) {
 	if err != nil {
 		return s, err
 	}
-	nodes, _, err := listNodes(ctx, control)
+	nodes, _, err := ops.ListNodes(ctx, control)
 	if err != nil {
 		return s, err
 	}

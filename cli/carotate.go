@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -39,7 +40,7 @@ func (a *app) rotateRoot(ctx context.Context, root rootFlags, w waitFlags) (root
 	case ctx.Err() != nil:
 		return s, exitError{errors.New("interrupted: " + goesOn), 130}
 	case err != nil:
-		return s, fmt.Errorf("%s: %s", message(err), goesOn)
+		return s, fmt.Errorf("%s: %s", explain(err), goesOn)
 	}
 	fmt.Fprintln(out, "The join tokens were replaced. Make new admin certificates and a new backup.")
 	if !strings.HasPrefix(a.host, "unix://") {
@@ -55,7 +56,7 @@ func (a *app) beginRotation(ctx context.Context, root rootFlags) (endStage uint3
 	if err != nil {
 		return 0, err
 	}
-	if err := checkClusterLevel(ctx, pb.NewControlClient(conn), swarmnet.RootRotationLevel); err != nil {
+	if err := ops.CheckClusterLevel(ctx, pb.NewControlClient(conn), swarmnet.RootRotationLevel); err != nil {
 		return 0, err
 	}
 	var tmp string

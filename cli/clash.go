@@ -6,34 +6,11 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ipam"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
-
-// clashes returns the overlaps between networks of the cluster and the routes that its nodes report.
-func (a *app) clashes(ctx context.Context, networks ...swarmnet.Network) ([]ipam.Clash, error) {
-	control, err := a.control(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list, _, err := listNodes(ctx, control)
-	if err != nil {
-		return nil, err
-	}
-	var nodes []swarmnet.Node
-	for _, m := range list {
-		n, err := wire.NodeFromProto(m)
-		if err != nil {
-			return nil, err
-		}
-		nodes = append(nodes, n)
-	}
-	return ipam.Clashes(networks, slices.Values(nodes)), nil
-}
 
 // noteClashes prints a note for each clash. Errors are ignored, because the command itself has succeeded.
 func (a *app) noteClashes(ctx context.Context, networks ...swarmnet.Network) {
-	found, err := a.clashes(ctx, networks...)
+	found, err := a.ops().Clashes(ctx, networks...)
 	if err != nil {
 		return
 	}
@@ -44,25 +21,37 @@ func (a *app) noteClashes(ctx context.Context, networks ...swarmnet.Network) {
 
 // noteServiceNetworks prints the limits of a service's networks: clashes, and a lack of IPv6.
 func (a *app) noteServiceNetworks(ctx context.Context, s swarmnet.ServiceSpec) {
-	set, err := a.networkSet(ctx)
+	set, err := a.ops().Networks(ctx)
 	if err != nil {
 		return
 	}
 	published := slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishIngress })
 	var on []swarmnet.Network
-	for _, n := range set.all {
+	for _, n := range set.All {
 		named := slices.ContainsFunc(s.Networks, func(w swarmnet.NetworkAttachment) bool {
-			found, err := set.find(string(w.Network))
+			found, err := set.Find(string(w.Network))
 			return err == nil && found.ID == n.ID
 		})
-		if !n.local && (named || published && n.Spec.Ingress) {
+		if !n.Local && (named || published && n.Spec.Ingress) {
 			on = append(on, n.Network)
 		}
 	}
-	if set.clusterErr == nil {
+	if set.ClusterErr == nil {
 		a.noteIPv4Only(s, on)
 	}
 	if len(on) > 0 {
 		a.noteClashes(ctx, on...)
 	}
+}
+
+// noteNewNetwork prints the clashes of an overlay that has just been created with subnets of the user's choice.
+func (a *app) noteNewNetwork(ctx context.Context, s swarmnet.NetworkSpec) {
+	if s.Driver != swarmnet.DriverOverlay || len(s.IPAM) == 0 {
+		return
+	}
+	made := swarmnet.Network{Spec: s} // its subnets are allocated a moment later
+	for _, c := range s.IPAM {
+		made.Subnets = append(made.Subnets, swarmnet.Subnet{Prefix: c.Subnet})
+	}
+	a.noteClashes(ctx, made)
 }

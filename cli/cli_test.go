@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
 // Each wrong command line gives one line on stderr and status 2, without connecting to a daemon.
@@ -132,46 +132,8 @@ func TestFormats(t *testing.T) {
 	}
 }
 
-// Without a terminal, progress is printed when more tasks run, and each error once. Tasks that keep failing end the
-// wait.
-func TestPatience(t *testing.T) {
-	p := patience{best: -1, told: map[string]bool{}}
-	start := time.Unix(1000, 0)
-	var told []string
-	progress := func(running uint32, monitor time.Duration, problems ...swarmnet.ServiceProblem) convergence {
-		s := swarmnet.Service{Spec: swarmnet.ServiceSpec{Update: swarmnet.UpdateConfig{Monitor: monitor}}}
-		return convergence{serviceInfo{s, swarmnet.ServiceStatus{Running: running, Updated: running, Desired: 2, Problems: problems}}}
-	}
-	failed := func(why string) swarmnet.ServiceProblem {
-		return swarmnet.ServiceProblem{Task: "t", Failed: true, Reason: why, TaskState: swarmnet.TaskFailed}
-	}
-	for _, c := range []struct {
-		after  time.Duration
-		c      convergence
-		enough bool
-	}{
-		{0, progress(0, 0), false},
-		{time.Second, progress(1, 0), false},
-		{2 * time.Second, progress(0, 0, failed("exit status 1")), false},
-		{3 * time.Second, progress(1, 0, failed("exit status 1")), false},
-		{29 * time.Second, progress(0, 0, failed("exit status 2")), false},
-		{32 * time.Second, progress(0, 0, swarmnet.ServiceProblem{Task: "t", Failed: true, Reason: "no suitable node", TaskState: swarmnet.TaskPending}), false}, // may succeed later
-		{32 * time.Second, progress(0, time.Minute, failed("exit status 1")), false},
-		{32 * time.Second, progress(0, 0, failed("exit status 1")), true},
-	} {
-		lines, enough := p.step(c.c, start.Add(c.after))
-		if told = append(told, lines...); enough != c.enough {
-			t.Errorf("after %v: %v, want %v", c.after, enough, c.enough)
-		}
-	}
-	const want = "0 of 2 tasks running|1 of 2 tasks running|0 of 2 tasks running: exit status 1|0 of 2 tasks running: exit status 2|0 of 2 tasks running: no suitable node"
-	if got := strings.Join(told, "|"); got != want {
-		t.Errorf("told %s, want %s", got, want)
-	}
-}
-
 func TestText(t *testing.T) {
-	if naturalKey("n2") >= naturalKey("n10") {
+	if ordered.NaturalKey("n2") >= ordered.NaturalKey("n10") {
 		t.Error("n2 sorts after n10")
 	}
 	now := time.Unix(1e6, 0)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -140,7 +141,7 @@ func (a *app) clusterInitCmd() *cobra.Command {
 			return err
 		}
 		if f.autolock {
-			if err := checkDaemonKnows(cmd.Context(), local, autolockLevel); err != nil {
+			if err := ops.CheckDaemonKnows(cmd.Context(), local, autolockLevel); err != nil {
 				return err
 			}
 		}
@@ -279,12 +280,12 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 			return err
 		}
 		if c.Spec.Encryption != (swarmnet.Encryption{}) {
-			if err := checkClusterLevel(cmd.Context(), control, encryptionLevel); err != nil {
+			if err := ops.CheckClusterLevel(cmd.Context(), control, ops.EncryptionLevel); err != nil {
 				return err
 			}
 		}
 		if cmd.Flags().Changed("autolock") {
-			if err := checkClusterLevel(cmd.Context(), control, autolockLevel); err != nil {
+			if err := ops.CheckClusterLevel(cmd.Context(), control, autolockLevel); err != nil {
 				return err
 			}
 		}

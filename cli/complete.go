@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -45,7 +46,7 @@ func (a *app) clusterRefs(list names, given []string, prefix string) []string {
 }
 
 func nodeNames(ctx context.Context, c pb.ControlClient) ([]ref, error) {
-	nodes, _, err := listNodes(ctx, c)
+	nodes, _, err := ops.ListNodes(ctx, c)
 	var out []ref
 	for _, n := range nodes {
 		name := n.GetSpec().GetName()
@@ -58,7 +59,7 @@ func nodeNames(ctx context.Context, c pb.ControlClient) ([]ref, error) {
 }
 
 func serviceNames(ctx context.Context, c pb.ControlClient) ([]ref, error) {
-	services, err := listServices(ctx, c)
+	services, err := ops.ListServices(ctx, c)
 	var out []ref
 	for _, s := range services {
 		out = append(out, ref{s.GetSpec().GetName(), s.GetId()})

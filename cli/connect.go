@@ -1,11 +1,7 @@
 package cli
 
 import (
-	"errors"
-
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
@@ -41,7 +37,7 @@ Like docker network connect, but without --link, --link-local-ip and --driver-op
 			at := swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(args[0]), Aliases: aliases, EndpointSettings: swarmnet.EndpointSettings{
 				Addrs: addrs, GatewayPriority: int(priority),
 			}}
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -63,7 +59,7 @@ and aliases at once. Its other networks are not affected.
 
 Like docker network disconnect. With -f it also works if the network no longer exists.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -72,10 +68,4 @@ Like docker network disconnect. With -f it also works if the network no longer e
 		}}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "disconnect even if the network no longer exists")
 	return cmd
-}
-
-// isNotFound reports whether the daemon answered that an object does not exist.
-func isNotFound(err error) bool {
-	var grpcErr interface{ GRPCStatus() *status.Status }
-	return errors.As(err, &grpcErr) && grpcErr.GRPCStatus().Code() == codes.NotFound
 }

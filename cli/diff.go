@@ -91,7 +91,7 @@ func (a *app) differ(ctx context.Context, node []string) (func(context.Context) 
 	if len(node) == 0 {
 		return nil, usagef("--host %s: which node? name it: `swarmnet diff NODE`", a.host)
 	}
-	ref, err := a.selfRef(ctx, node[0])
+	ref, err := a.ops().ResolveSelf(ctx, node[0])
 	if err != nil {
 		return nil, err
 	}

@@ -6,8 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // dockerFields returns the fields that Docker shows for an object of inspect. They are added to its own.
@@ -22,7 +21,7 @@ func dockerFields(obj any, networks func([]swarmnet.NetworkID) dockerview.Networ
 	switch o := obj.(type) {
 	case sandboxInfo:
 		return dockerview.Container(o.Sandbox, boundPorts(o.Sandbox), networksOf(o.Endpoints))
-	case taskDetail:
+	case ops.TaskDetail:
 		return dockerview.Task(o.Task, o.Endpoints, networksOf(o.Endpoints))
 	case serviceInfo:
 		var ids []swarmnet.NetworkID
@@ -30,9 +29,9 @@ func dockerFields(obj any, networks func([]swarmnet.NetworkID) dockerview.Networ
 			ids = append(ids, v.Network)
 		}
 		return dockerview.Service(o.Service, o.Status, networks(ids))
-	case networkInfo:
+	case ops.NetworkDetail:
 		return dockerview.Network(o.Network)
-	case sparse:
+	case ops.NetworkSummary:
 		return dockerview.Network(o.Network)
 	case nodeInfo:
 		return dockerview.Node(o.Node, o.ManagerStatus != nil && o.ManagerStatus.Reachable)
@@ -49,23 +48,12 @@ func (a *app) networkLookup(ctx context.Context) func([]swarmnet.NetworkID) dock
 			if _, ok := known[id]; ok {
 				continue
 			}
-			if n, err := a.networkByID(ctx, id); err == nil {
+			if n, err := a.ops().NetworkByID(ctx, id); err == nil {
 				known[id] = n
 			}
 		}
 		return known
 	}
-}
-
-func (a *app) networkByID(ctx context.Context, id swarmnet.NetworkID) (swarmnet.Network, error) {
-	ref := &pb.ObjectRef{Ref: string(id)}
-	if local, err := a.node(ctx); err == nil {
-		if m, err := local.GetNetwork(ctx, ref); err == nil {
-			return wire.NetworkFromProto(m)
-		}
-	}
-	n, err := a.network(ctx, string(id))
-	return n.Network, err
 }
 
 // boundPorts returns the published ports of a sandbox, once for each of their host addresses.

@@ -41,12 +41,12 @@ Like docker system prune.`,
 			if err := a.pruneSandboxes(cmd.Context(), func(sandboxInfo) bool { return true }); err != nil {
 				return err
 			}
-			set, err := a.networkSet(cmd.Context())
+			set, err := a.ops().Networks(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if status.Code(set.clusterErr) == codes.FailedPrecondition { // a worker only has its own networks
-				set.clusterErr = nil
+			if status.Code(set.ClusterErr) == codes.FailedPrecondition { // a worker only has its own networks
+				set.ClusterErr = nil
 			}
 			return a.prune(cmd.Context(), set, func(network) bool { return true })
 		}}

@@ -8,9 +8,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// encryptionLevel is the feature level of encrypted networks. An older manager would silently ignore their settings.
-const encryptionLevel = 3
-
 // encryptionFlags are the flags of `cluster update` for encrypted networks.
 type encryptionFlags struct {
 	all, rotate bool

@@ -7,9 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -22,27 +21,9 @@ var flagOf = map[string]string{
 // explain returns the text of an error, with the flag that it is about. The servers know no flags.
 func explain(err error) string {
 	if flag := flagOf[cmp.Or(wire.ErrorInfoOf(err).Field, wire.FieldOf(err))]; flag != "" {
-		return message(err) + " (" + flag + ")"
+		return ops.Message(err) + " (" + flag + ")"
 	}
-	return message(err)
-}
-
-// message returns the text of an error. For a gRPC status this is only its message.
-func message(err error) string {
-	var grpcErr interface{ GRPCStatus() *status.Status }
-	if !errors.As(err, &grpcErr) {
-		return err.Error()
-	}
-	s := grpcErr.GRPCStatus()
-	switch s.Code() {
-	case codes.Unimplemented:
-		return "the daemon does not know this request (" + s.Message() + "): does it run the same version? see `swarmnet version`"
-	case codes.Canceled:
-		return "interrupted"
-	case codes.DeadlineExceeded:
-		return "no answer in time: " + s.Message()
-	}
-	return s.Message()
+	return ops.Message(err)
 }
 
 // flagError explains an error in the flags, and suggests a flag with a similar name.

@@ -215,7 +215,7 @@ func (a *app) events(ctx context.Context, req *pb.EventsRequest, show func(event
 			return nil
 		case it.Scope == "cluster" && len(streams) > 1 && status.Code(it.err) == codes.FailedPrecondition: // the node is a worker or outside any cluster
 			open--
-			if !a.inNoCluster(ctx, it.err) {
+			if !a.ops().InNoCluster(ctx, it.err) {
 				fmt.Fprintf(a.stderr, "What changes in the cluster is not shown: %s\n", explain(it.err))
 			}
 		case it.err != nil:

@@ -45,7 +45,7 @@ Like docker exec, with these differences:
 			if e.env, err = parse.Env(env, os.LookupEnv); err != nil {
 				return ownFailures(usageError{err})
 			}
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return ownFailures(err)
 			}

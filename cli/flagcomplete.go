@@ -5,6 +5,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // flagValues lists the possible values of flags by name, for all commands. Package specflags completes its own.
@@ -18,7 +19,7 @@ var flagValues = map[string][]string{
 	"log-level":      {"debug", "info", "warn", "error"},
 	"role":           {"worker", "manager"},
 	"tail":           {"all"},
-	"type":           objectKinds,
+	"type":           ops.Kinds,
 	"format":         {"json"},
 }
 
@@ -67,7 +68,7 @@ func (a *app) completeFlags(cmd *cobra.Command) {
 
 // completeServiceNetwork completes the networks that a service can join.
 func (a *app) completeServiceNetwork(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	return a.networkRefs(nil, prefix, func(n network) bool { return !n.local && !n.Spec.Ingress }), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	return a.networkRefs(nil, prefix, func(n network) bool { return !n.Local && !n.Spec.Ingress }), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
 // lookups returns the completions that package specflags cannot make by itself.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -47,7 +48,7 @@ func (f joinTokenFlags) request(ctx context.Context, c pb.ControlClient, role sw
 		}
 		return r.GetToken(), note, err
 	}
-	if err := checkClusterLevel(ctx, c, limitedTokenLevel); err != nil {
+	if err := ops.CheckClusterLevel(ctx, c, limitedTokenLevel); err != nil {
 		return "", "", err
 	}
 	req := &pb.CreateJoinTokenRequest{Role: wire.RoleToProto(role), MaxUses: f.uses}

@@ -25,7 +25,7 @@ it starts when the daemon does.`,
 			if err != nil {
 				return err
 			}
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -51,7 +51,7 @@ status, like run.`,
 			if (attach || interactive) && len(args) > 1 {
 				return usagef("-a and -i go with one NAME: %d given", len(args))
 			}
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ status, like run.`,
 }
 
 func (a *app) startAttached(ctx context.Context, local pb.LocalClient, ref string, interactive bool) error {
-	s, _, err := a.sandbox(ctx, ref)
+	s, _, err := a.ops().Sandbox(ctx, ref)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ Like docker rm, but without --volumes and --link. A service's task is removed wi
 "swarmnet prune" removes all stopped sandboxes.`,
 		Example: "  swarmnet rm db\n  swarmnet rm -f $(swarmnet ps -aq --filter is-task=false)",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -118,7 +118,7 @@ func (a *app) waitCmd() *cobra.Command {
 Like docker wait. For a sandbox that has stopped already, the status is printed at once.`,
 		Example: "  swarmnet wait job",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}

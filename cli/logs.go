@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/client"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -64,12 +65,12 @@ type logStyle struct{ timestamps, raw, noTrunc bool }
 
 // serviceOrTask returns the id of the service that ref names. If ref names a task, it returns the ids of both.
 func (a *app) serviceOrTask(ctx context.Context, ref string) (service, task string, err error) {
-	s, _, err := a.service(ctx, ref)
-	if !isNotFound(err) {
+	s, err := a.ops().Service(ctx, ref)
+	if !ops.IsNotFound(err) {
 		return string(s.ID), "", err
 	}
-	t, err := a.task(ctx, ref)
-	if isNotFound(err) || err == nil && t.In() == "" {
+	t, err := a.ops().Task(ctx, ref)
+	if ops.IsNotFound(err) || err == nil && t.In() == "" {
 		err = fmt.Errorf("service or task %s does not exist: `swarmnet service ls` lists the services", ref)
 	}
 	return string(t.In()), string(t.ID), err
@@ -120,7 +121,7 @@ func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, style lo
 	if err != nil {
 		return err
 	}
-	tasks, err := a.taskInfos(ctx, []taskSource{{service: req.GetService()}})
+	tasks, err := a.taskInfos(ctx, []taskSource{{Service: req.GetService()}})
 	if err != nil {
 		return err
 	}

@@ -17,8 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/driver"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 func (a *app) networkCmd() *cobra.Command {
@@ -69,10 +68,11 @@ docker's names of options.`,
 			if s.Encrypted && s.Driver != swarmnet.DriverOverlay {
 				return usagef("--encrypted goes with -d overlay: only traffic between nodes is encrypted")
 			}
-			id, err := a.createNetwork(cmd.Context(), s)
+			id, err := a.ops().CreateNetwork(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
+			a.noteNewNetwork(cmd.Context(), s)
 			fmt.Fprintln(a.stdout, id)
 			return nil
 		}}
@@ -97,52 +97,6 @@ docker's names of options.`,
 	return cmd
 }
 
-// createNetwork creates an overlay in the cluster and any other network on the node. A name that exists in either of
-// them is refused, because commands could not tell the two networks apart.
-func (a *app) createNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id string, err error) {
-	set, err := a.networkSet(ctx)
-	if err != nil {
-		return "", err
-	}
-	overlay := s.Driver == swarmnet.DriverOverlay
-	for _, n := range set.all {
-		if strings.EqualFold(n.Spec.Name, s.Name) && n.local == overlay {
-			return "", fmt.Errorf("network %q exists already: %s %s, of %s: choose another name", n.Spec.Name, n.Spec.Driver, swarmnet.ShortID(n.ID), n.owner())
-		}
-	}
-	req := &pb.CreateNetworkRequest{Spec: wire.NetworkSpecToProto(s)}
-	if !overlay {
-		local, err := a.node(ctx)
-		if err != nil {
-			return "", err
-		}
-		n, err := local.CreateNetwork(ctx, req)
-		return n.GetId(), err
-	}
-	control, err := a.control(ctx)
-	if err != nil {
-		return "", err
-	}
-	if s.Encrypted {
-		err = checkClusterLevel(ctx, control, encryptionLevel)
-	}
-	var n *pb.Network
-	if err == nil {
-		n, err = control.CreateNetwork(ctx, req)
-	}
-	if err != nil && a.inNoCluster(ctx, err) {
-		return "", fmt.Errorf("an overlay network is a cluster's, and this node is in none: make one with `swarmnet cluster init`, or become a member with `swarmnet cluster join`")
-	}
-	if err == nil && len(s.IPAM) > 0 {
-		made := swarmnet.Network{Spec: s} // its subnets are allocated a moment later
-		for _, c := range s.IPAM {
-			made.Subnets = append(made.Subnets, swarmnet.Subnet{Prefix: c.Subnet})
-		}
-		a.noteClashes(ctx, made)
-	}
-	return n.GetId(), err
-}
-
 func (a *app) networkLsCmd() *cobra.Command {
 	type row struct {
 		ID, Name, Driver, Scope, VNI, Subnets, IPv6, Internal, Labels, CreatedAt string
@@ -164,19 +118,19 @@ would remove.`,
 		columns: []column[row]{{"NETWORK ID", "ID"}, {"NAME", "Name"}, {"DRIVER", "Driver"}, {"SCOPE", "Scope"}},
 		quiet:   func(r row) string { return r.ID },
 		list: func(ctx context.Context, _ bool) ([]network, error) {
-			set, err := a.networkSet(ctx)
-			note = set.clusterErr
+			set, err := a.ops().Networks(ctx)
+			note = set.ClusterErr
 			if err == nil && users {
-				err = a.markUsed(ctx, set)
+				err = a.ops().MarkUsed(ctx, set)
 			}
-			return set.all, err
+			return set.All, err
 		},
 		row: func(n network, noTrunc bool) row {
 			var subnets []string
 			for _, s := range n.Subnets {
 				subnets = append(subnets, s.Prefix.String())
 			}
-			r := row{ID: shortID(n.ID, noTrunc), Name: n.Spec.Name, Driver: n.Spec.Driver, Scope: n.scope(), Subnets: strings.Join(subnets, ","),
+			r := row{ID: shortID(n.ID, noTrunc), Name: n.Spec.Name, Driver: n.Spec.Driver, Scope: n.Scope(), Subnets: strings.Join(subnets, ","),
 				IPv6: fmt.Sprint(n.Spec.IPv6), Internal: fmt.Sprint(n.Spec.Internal), Labels: labelText(n.Spec.Labels), CreatedAt: n.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 MST")}
 			r.labels = n.Spec.Labels
 			if !n.VNI.Local() && n.VNI != 0 {
@@ -190,10 +144,10 @@ would remove.`,
 			"driver": func(n network, v string) bool { return n.Spec.Driver == v },
 			"label":  func(n network, v string) bool { return hasLabel(n.Spec.Labels, v) },
 			"scope": func(n network, v string) bool {
-				return n.scope() == v || v == map[string]string{"node": "local", "cluster": "swarm"}[n.scope()]
+				return n.Scope() == v || v == map[string]string{"node": "local", "cluster": "swarm"}[n.Scope()]
 			},
 			"type":     func(n network, v string) bool { return (v == "builtin") == builtin(n) },
-			"dangling": func(n network, v string) bool { return (v == "true") == (!builtin(n) && !n.Spec.Ingress && !n.used) },
+			"dangling": func(n network, v string) bool { return (v == "true") == (!builtin(n) && !n.Spec.Ingress && !n.Used) },
 		},
 		values: map[string][]string{
 			"type": {"builtin", "custom"}, "scope": {"node", "cluster", "local", "swarm"}, "dangling": {"true", "false"},
@@ -225,7 +179,7 @@ would remove.`,
 
 // builtin reports whether a network was created by swarmnet itself.
 func builtin(n network) bool {
-	return n.predefined() || !n.local && n.Spec.Name == swarmnet.IngressNetworkName
+	return n.Predefined() || !n.Local && n.Spec.Name == swarmnet.IngressNetworkName
 }
 
 func labelText(m map[string]string) string {
@@ -244,27 +198,13 @@ func (a *app) networkRmCmd() *cobra.Command {
 Like docker network rm. A network that is in use or predefined is refused, and there is no --force.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.each(args, func(ref string) error {
-				n, err := a.network(cmd.Context(), ref)
+				n, err := a.ops().Network(cmd.Context(), ref)
 				if err != nil {
 					return err
 				}
-				return a.removeNetwork(cmd.Context(), n)
+				return a.ops().RemoveNetwork(cmd.Context(), n)
 			})
 		}}
-}
-
-func (a *app) removeNetwork(ctx context.Context, n network) error {
-	conn, err := a.dial(ctx)
-	if err != nil {
-		return err
-	}
-	ref := &pb.ObjectRef{Ref: string(n.ID)}
-	if n.local {
-		_, err = pb.NewLocalClient(conn).RemoveNetwork(ctx, ref)
-	} else {
-		_, err = pb.NewControlClient(conn).RemoveNetwork(ctx, ref)
-	}
-	return err
 }
 
 func (a *app) networkPruneCmd() *cobra.Command {
@@ -290,7 +230,7 @@ Like docker network prune. If there is no terminal for the confirmation, --force
 					return err
 				}
 			}
-			set, err := a.networkSet(cmd.Context())
+			set, err := a.ops().Networks(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -318,20 +258,20 @@ func (a *app) confirm(what string) error {
 	return nil
 }
 
-func (a *app) prune(ctx context.Context, set networkSet, pass func(network) bool) error {
-	if err := a.markUsed(ctx, set); err != nil {
+func (a *app) prune(ctx context.Context, set ops.NetworkSet, pass func(network) bool) error {
+	if err := a.ops().MarkUsed(ctx, set); err != nil {
 		return err
 	}
 	var errs []error
-	if set.clusterErr != nil {
-		errs = append(errs, fmt.Errorf("the cluster's networks are left alone: %s", explain(set.clusterErr)))
+	if set.ClusterErr != nil {
+		errs = append(errs, fmt.Errorf("the cluster's networks are left alone: %s", explain(set.ClusterErr)))
 	}
 	first := true
-	for _, n := range set.all {
-		if n.used || builtin(n) || n.Spec.Ingress || !pass(n) {
+	for _, n := range set.All {
+		if n.Used || builtin(n) || n.Spec.Ingress || !pass(n) {
 			continue
 		}
-		if err := a.removeNetwork(ctx, n); err != nil {
+		if err := a.ops().RemoveNetwork(ctx, n); err != nil {
 			errs = append(errs, errors.New(explain(err)))
 			continue
 		}

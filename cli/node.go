@@ -11,7 +11,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 func (a *app) nodeCmd() *cobra.Command {
@@ -19,63 +18,6 @@ func (a *app) nodeCmd() *cobra.Command {
 	cmd.AddCommand(a.nodeLsCmd(), a.nodeInspectCmd(), a.nodePsCmd(), a.nodeUpdateCmd(), a.nodeRoleCmd("promote", swarmnet.RoleManager),
 		a.nodeRoleCmd("demote", swarmnet.RoleWorker), a.nodeRmCmd())
 	return cmd
-}
-
-// nodeInfo is a node with its status as a manager.
-type nodeInfo struct {
-	swarmnet.Node
-	ManagerStatus *managerStatus
-	self          bool
-}
-
-type managerStatus struct {
-	Leader, Reachable, Learner bool
-	Addr                       string
-}
-
-func (m *managerStatus) String() string {
-	switch {
-	case m == nil:
-		return ""
-	case m.Leader:
-		return "Leader"
-	case m.Learner:
-		return "Learner"
-	case m.Reachable:
-		return "Reachable"
-	}
-	return "Unreachable"
-}
-
-func (a *app) nodes(ctx context.Context) ([]nodeInfo, error) {
-	control, err := a.control(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list, states, err := listNodes(ctx, control)
-	if err != nil {
-		return nil, err
-	}
-	managers := map[string]*managerStatus{}
-	for _, m := range states {
-		managers[m.GetNode()] = &managerStatus{Leader: m.GetLeader(), Reachable: m.GetReachable(), Learner: m.GetLearner(), Addr: m.GetAddr()}
-	}
-	self := ""
-	if strings.HasPrefix(a.host, "unix://") {
-		if info, err := a.info(ctx); err == nil {
-			self = info.GetNodeId()
-		}
-	}
-	out := make([]nodeInfo, len(list))
-	for i, m := range list {
-		n, err := wire.NodeFromProto(m)
-		if err != nil {
-			return nil, err
-		}
-		out[i] = nodeInfo{Node: n, ManagerStatus: managers[m.GetId()], self: m.GetId() == self}
-	}
-	sortBy(out, func(n nodeInfo) string { return naturalKey(n.Name()) })
-	return out, nil
 }
 
 type nodeRow struct {
@@ -92,7 +34,7 @@ func (a *app) nodeLsCmd() *cobra.Command {
 		list:    func(ctx context.Context, _ bool) ([]nodeInfo, error) { return a.nodesWithWarning(ctx) },
 		row: func(n nodeInfo, noTrunc bool) row {
 			return row{ID: shortID(n.ID, noTrunc), Hostname: n.Name(), Status: title(n.Status.State.String()), Availability: title(n.Spec.Availability.String()),
-				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.self,
+				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.Self(),
 				EngineVersion: n.Description.Version}
 		},
 		filters: map[string]filterFunc[nodeInfo]{
@@ -115,70 +57,8 @@ func (r nodeRow) MarkedID() string {
 }
 
 func (a *app) nodeInspectCmd() *cobra.Command {
-	return inspectCmd(a, "NODE", "Show all fields of nodes", a.complete(0, nodeNames), a.inspectNode)
-}
-
-func (a *app) inspectNode(ctx context.Context, ref string) (any, error) {
-	control, err := a.control(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if ref, err = a.selfRef(ctx, ref); err != nil {
-		return nil, err
-	}
-	m, err := control.GetNode(ctx, &pb.ObjectRef{Ref: ref})
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := a.nodes(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, n := range nodes {
-		if string(n.ID) == m.GetId() {
-			return n, nil
-		}
-	}
-	return wire.NodeFromProto(m)
-}
-
-// selfRef replaces "self" by the id of the node whose daemon answers, as docker does.
-func (a *app) selfRef(ctx context.Context, ref string) (string, error) {
-	if ref != "self" {
-		return ref, nil
-	}
-	info, err := a.info(ctx)
-	if err != nil {
-		return "", err
-	}
-	return info.GetNodeId(), nil
-}
-
-// changeNode reads a node's spec, changes it and writes the changed fields back. The write fails if the spec has been
-// changed since it was read.
-func (a *app) changeNode(ctx context.Context, ref string, change func(*swarmnet.NodeSpec) error) error {
-	control, err := a.control(ctx)
-	if err != nil {
-		return err
-	}
-	if ref, err = a.selfRef(ctx, ref); err != nil {
-		return err
-	}
-	m, err := control.GetNode(ctx, &pb.ObjectRef{Ref: ref})
-	if err != nil {
-		return err
-	}
-	n, err := wire.NodeFromProto(m)
-	if err != nil {
-		return err
-	}
-	was := wire.NodeSpecToProto(n.Spec)
-	if err := change(&n.Spec); err != nil {
-		return err
-	}
-	spec := wire.NodeSpecToProto(n.Spec)
-	_, err = control.UpdateNode(ctx, &pb.UpdateNodeRequest{Ref: m.GetId(), Spec: spec, Version: n.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)})
-	return err
+	get := func(ctx context.Context, ref string) (any, error) { return a.ops().InspectNode(ctx, ref) }
+	return inspectCmd(a, "NODE", "Show all fields of nodes", a.complete(0, nodeNames), get)
 }
 
 func (a *app) nodeUpdateCmd() *cobra.Command {
@@ -191,7 +71,7 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 		if err != nil {
 			return usageError{err}
 		}
-		err = a.changeNode(cmd.Context(), args[0], func(s *swarmnet.NodeSpec) error {
+		err = a.ops().ChangeNode(cmd.Context(), args[0], func(s *swarmnet.NodeSpec) error {
 			var err error
 			if availability != "" {
 				if s.Availability, err = swarmnet.ParseAvailability(availability); err != nil {
@@ -237,7 +117,7 @@ func editLabels(m, add map[string]string, rm []string) map[string]string {
 func (a *app) nodeRoleCmd(verb string, role swarmnet.Role) *cobra.Command {
 	return &cobra.Command{Use: verb + " NODE…", Short: fmt.Sprintf("Make nodes %ss", role), Args: atLeast("NODE"), ValidArgsFunction: a.complete(0, nodeNames), RunE: func(cmd *cobra.Command, args []string) error {
 		return a.each(args, func(ref string) error {
-			return a.changeNode(cmd.Context(), ref, func(s *swarmnet.NodeSpec) error {
+			return a.ops().ChangeNode(cmd.Context(), ref, func(s *swarmnet.NodeSpec) error {
 				if s.Role == role {
 					return fmt.Errorf("%s is a %s already", ref, role)
 				}
@@ -271,11 +151,11 @@ func (a *app) nodePsCmd() *cobra.Command {
 		}
 		var out []taskSource
 		for _, ref := range args {
-			ref, err := a.selfRef(ctx, ref)
+			ref, err := a.ops().ResolveSelf(ctx, ref)
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, taskSource{node: ref})
+			out = append(out, taskSource{Node: ref})
 		}
 		return out, nil
 	})

@@ -13,7 +13,7 @@ import (
 // nodesWithWarning returns the nodes. It warns of those without gossip and of locked managers, because their status is
 // Ready.
 func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
-	nodes, err := a.nodes(ctx)
+	nodes, err := a.ops().Nodes(ctx)
 	var names []string
 	for _, n := range nodes {
 		for _, f := range n.Failures {

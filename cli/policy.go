@@ -25,7 +25,7 @@ is not listed accepts all clients. NOTE tells why a source has no effect. Docker
 		columns: []column[policyRow]{{"SERVICE", "Service"}, {"SOURCE", "Source"}, {"KIND", "Kind"}, {"NOTE", "Note"}},
 		quiet:   func(r policyRow) string { return r.Source }, quietText: "sources only",
 		list: func(ctx context.Context, _ bool) ([]policyRow, error) {
-			all, err := a.services(ctx)
+			all, err := a.ops().Services(ctx)
 			return policyRows(all), err
 		},
 		row: func(r policyRow, _ bool) policyRow { return r },
@@ -70,7 +70,7 @@ func (a *app) notePolicy(ctx context.Context, m *pb.ServiceSpec) {
 	if len(m.GetAllowFrom()) == 0 {
 		return
 	}
-	all, err := a.services(ctx)
+	all, err := a.ops().Services(ctx)
 	if err != nil {
 		return // the change itself has succeeded
 	}
@@ -92,7 +92,7 @@ func (a *app) notePolicy(ctx context.Context, m *pb.ServiceSpec) {
 func (a *app) completeAllowed(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
 	defer cancel()
-	all, _ := a.services(ctx) // after an error, there is nothing to offer
+	all, _ := a.ops().Services(ctx) // after an error, there is nothing to offer
 	var out []string
 	for _, r := range policyRows(all) {
 		if strings.HasPrefix(r.Source, prefix) && (len(args) == 0 || args[0] == r.Service) {

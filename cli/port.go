@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
 func (a *app) portCmd() *cobra.Command {
@@ -32,7 +33,7 @@ ls".`,
 					return usagef("%q: %w: PORT[/PROTO] is wanted", args[1], err)
 				}
 			}
-			s, _, err := a.sandbox(cmd.Context(), args[0])
+			s, _, err := a.ops().Sandbox(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -76,7 +77,7 @@ func portLines(s swarmnet.Sandbox) []string {
 			out = append(out, fmt.Sprintf("%d/%s -> %s", p.Target, p.Protocol, at))
 		}
 	}
-	sortBy(out, naturalKey)
+	ordered.SortBy(out, ordered.NaturalKey)
 	return slices.Compact(out)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -69,11 +70,11 @@ func until(filter string, now time.Time) (time.Time, error) {
 }
 
 func (a *app) pruneSandboxes(ctx context.Context, pass func(sandboxInfo) bool) error {
-	all, err := a.sandboxes(ctx)
+	all, err := a.ops().Sandboxes(ctx)
 	if err != nil {
 		return err
 	}
-	local, err := a.node(ctx)
+	local, err := a.ops().Local(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func (a *app) pruneSandboxes(ctx context.Context, pass func(sandboxInfo) bool) e
 	}
 	return a.eachAtOnce(refs, func(ref string) error {
 		_, err := local.RemoveSandbox(ctx, &pb.RemoveSandboxRequest{Ref: ref})
-		if isNotFound(err) { // another client has removed it
+		if ops.IsNotFound(err) { // another client has removed it
 			return nil
 		}
 		return err

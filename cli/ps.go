@@ -94,13 +94,13 @@ func states() (names []string) {
 
 // listed reads the sandboxes, the names of their networks, and the owners of shared network stacks.
 func (a *app) listed(ctx context.Context) ([]listed, error) {
-	boxes, err := a.sandboxes(ctx)
+	boxes, err := a.ops().Sandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	names := map[swarmnet.NetworkID]string{}
-	if set, err := a.networkSet(ctx); err == nil { // without the names, ids are shown
-		for _, n := range set.all {
+	if set, err := a.ops().Networks(ctx); err == nil { // without the names, ids are shown
+		for _, n := range set.All {
 			names[n.ID] = n.Spec.Name
 		}
 	}
@@ -194,10 +194,6 @@ func (l listed) status(now time.Time) string {
 		return strings.TrimSpace(fmt.Sprintf("%s (%d) %s", title(l.State.String()), l.Status.ExitCode, ago(l.Finished, now)))
 	}
 	return title(l.State.String())
-}
-
-func newestFirst(s []sandboxInfo) {
-	slices.SortStableFunc(s, func(a, b sandboxInfo) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
 }
 
 // command returns the quoted command or, for an adopted sandbox, its engine.

@@ -52,7 +52,7 @@ func (f *psFilters) parse(ctx context.Context, a *app, filters []string) (err er
 				return usagef("--filter %q: an exit status from 0 to 255 is wanted", filter)
 			}
 		case key == "since", key == "before":
-			s, _, err := a.sandbox(ctx, v)
+			s, _, err := a.ops().Sandbox(ctx, v)
 			if err != nil {
 				return err
 			}

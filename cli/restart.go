@@ -56,7 +56,7 @@ Like docker restart. A sandbox that was made with --rm is not removed.`,
 			if err != nil {
 				return err
 			}
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -85,7 +85,7 @@ again, unless the signal was SIGKILL, SIGTERM, SIGINT, SIGQUIT or the sandbox's 
 			if err != nil {
 				return usageError{err}
 			}
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -107,7 +107,7 @@ on.
 Like docker rename, with this difference: a sandbox on a network of the cluster cannot be renamed.`,
 		Example: "  swarmnet rename db db-old",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			local, err := a.node(cmd.Context())
+			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -130,7 +130,7 @@ Like docker top, but with --format instead of options of ps. RSS is the resident
 		columns: []column[topRow]{{"UID", "UID"}, {"PID", "PID"}, {"PPID", "PPID"}, {"STIME", "STime"}, {"TIME", "Time"}, {"RSS", "RSS"}, {"CMD", "Command"}},
 		quiet:   func(r topRow) string { return r.PID }, quietText: "show only process ids",
 		list: func(ctx context.Context, _ bool) ([]*pb.Process, error) {
-			local, err := a.node(ctx)
+			local, err := a.ops().Local(ctx)
 			if err != nil {
 				return nil, err
 			}

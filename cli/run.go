@@ -15,8 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // ownFailure is the exit status of run and exec if swarmnet fails, and not the command in the sandbox.
@@ -125,11 +124,11 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if err != nil {
 		return err
 	}
-	local, err := a.node(ctx)
+	local, err := a.ops().Local(ctx)
 	if err != nil {
 		return cid.discard(err)
 	}
-	s, err := create(ctx, local, spec)
+	s, err := ops.StartSandbox(ctx, local, spec)
 	if err != nil {
 		return cid.discard(err)
 	}
@@ -180,23 +179,6 @@ func (c *cidFile) discard(why error) error {
 		return why
 	}
 	return errors.Join(why, c.Close(), os.Remove(c.Name()))
-}
-
-func create(ctx context.Context, local pb.LocalClient, spec swarmnet.SandboxSpec) (sandboxInfo, error) {
-	if err := checkDaemonLevel(ctx, local, spec.Task); err != nil {
-		return sandboxInfo{}, err
-	}
-	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: true})
-	if err != nil {
-		return sandboxInfo{}, err
-	}
-	return sandboxFrom(m)
-}
-
-// removeSandbox removes the sandbox that this command created, even after an interrupt.
-func removeSandbox(ctx context.Context, local pb.LocalClient, id swarmnet.TaskID) error {
-	_, err := local.RemoveSandbox(context.WithoutCancel(ctx), &pb.RemoveSandboxRequest{Ref: string(id), Force: true})
-	return err
 }
 
 // ownFailures gives an error of swarmnet the exit status ownFailure. The exit status of the sandbox's command is

@@ -80,7 +80,7 @@ terminal received.`,
 			if err != nil {
 				return err
 			}
-			s, local, err := a.sandbox(cmd.Context(), args[0])
+			s, local, err := a.ops().Sandbox(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
@@ -41,28 +40,19 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if err := cmp.Or(checkExternal(cmd, f, spec.Mode), err); err != nil {
 				return usageError{err}
 			}
-			unnamed := spec.Name == ""
-			control, err := a.control(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if err := checkClusterLevel(cmd.Context(), control, serviceLevel(spec)); err != nil {
-				return err
-			}
-			if !cmd.Flags().Changed("name") {
-				if spec.Name, err = a.freeServiceName(cmd.Context()); err != nil {
-					return err
+			m, err := a.ops().CreateService(cmd.Context(), &spec, func() (err error) {
+				if !f.Changed("name") {
+					if spec.Name, err = a.ops().FreeServiceName(cmd.Context()); err != nil {
+						return err
+					}
 				}
-			}
-			if err := a.pinImage(cmd.Context(), f, spec.Task.Container); err != nil {
-				return err
-			}
-			m, err := control.CreateService(cmd.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)})
+				return a.resolveImage(cmd.Context(), f, spec.Task.Container)
+			})
 			if err != nil {
-				return a.explainNodeNetwork(cmd.Context(), spec, err)
+				return err
 			}
 			fmt.Fprintln(a.stdout, m.GetId())
-			if unnamed && !w.quiet {
+			if !f.Changed("name") && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
 			a.noteServiceNetworks(cmd.Context(), spec)
@@ -88,7 +78,7 @@ func (a *app) serviceLsCmd() *cobra.Command {
 		columns: []column[row]{{"ID", "ID"}, {"NAME", "Name"}, {"MODE", "Mode"}, {"REPLICAS", "Replicas"}, {"CONVERGED", "Converged"}, {"COMMAND", "Command"},
 			{"PORTS", "Ports"}},
 		quiet: func(r row) string { return r.ID },
-		list:  func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.services(ctx) },
+		list:  func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.ops().Services(ctx) },
 		row: func(s serviceInfo, noTrunc bool) row {
 			n := s.Status
 			r := row{ID: shortID(s.ID, noTrunc), Name: s.Spec.Name, Mode: s.Spec.Mode.String(), Replicas: fmt.Sprintf("%d/%d", n.Running, n.Desired),
@@ -144,32 +134,8 @@ func portText(s swarmnet.Service) string {
 }
 
 func (a *app) serviceInspectCmd() *cobra.Command {
-	return inspectCmd(a, "SERVICE", "Show all fields of services", a.complete(0, serviceNames), a.inspectService)
-}
-
-func (a *app) inspectService(ctx context.Context, ref string) (any, error) {
-	s, _, err := a.service(ctx, ref)
-	return s, err
-}
-
-// changeService reads a service's spec, changes it and writes the changed fields back. The write fails if the spec has
-// been changed since it was read.
-func (a *app) changeService(ctx context.Context, ref string, change func(*swarmnet.ServiceSpec) error) (*pb.Service, error) {
-	s, control, err := a.service(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	was, wasLevel := wire.ServiceSpecToProto(s.Spec), serviceLevel(s.Spec)
-	if err := change(&s.Spec); err != nil {
-		return nil, err
-	}
-	if level := serviceLevel(s.Spec); level > wasLevel || s.Spec.HasPolicy() {
-		if err := checkClusterLevel(ctx, control, level); err != nil {
-			return nil, err
-		}
-	}
-	spec := wire.ServiceSpecToProto(s.Spec)
-	return control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec, Version: s.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)})
+	get := func(ctx context.Context, ref string) (any, error) { return a.ops().Service(ctx, ref) }
+	return inspectCmd(a, "SERVICE", "Show all fields of services", a.complete(0, serviceNames), get)
 }
 
 func (a *app) serviceScaleCmd() *cobra.Command {
@@ -188,7 +154,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 			order = append(order, name)
 		}
 		for _, name := range order {
-			s, _, err := a.service(cmd.Context(), name)
+			s, err := a.ops().Service(cmd.Context(), name)
 			if err != nil {
 				return err
 			}
@@ -201,7 +167,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 		}
 		var scaled []*pb.Service
 		for _, name := range order {
-			m, err := a.changeService(cmd.Context(), name, func(s *swarmnet.ServiceSpec) error {
+			m, err := a.ops().ChangeService(cmd.Context(), name, func(s *swarmnet.ServiceSpec) error {
 				s.Replicas = wanted[name]
 				return nil
 			})
@@ -241,7 +207,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		if err := f.ReadFiles(a.stderr); err != nil {
 			return usageError{err}
 		}
-		m, err := a.changeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
+		m, err := a.ops().ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
 			had := len(s.Networks)
 			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
 				return usageError{err}
@@ -249,7 +215,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			if err := a.editNetworks(cmd.Context(), s, had, f.NetworksToLeave()); err != nil {
 				return err
 			}
-			return a.pinImage(cmd.Context(), f, s.Task.Container)
+			return a.resolveImage(cmd.Context(), f, s.Task.Container)
 		})
 		if err != nil {
 			return err
@@ -320,28 +286,17 @@ func checkRollbackAlone(cmd *cobra.Command, args []string) (err error) {
 	return err
 }
 
-// pinImage adds the current digest to the image of --image, so that all tasks of the service run the same one. A remote
-// client asks the registry itself.
-func (a *app) pinImage(ctx context.Context, f *specflags.Flags, c *swarmnet.Container) error {
+// resolveImage ties the image of --image to its current digest, unless the flags forbid it.
+func (a *app) resolveImage(ctx context.Context, f *specflags.Flags, c *swarmnet.Container) error {
 	if !f.ResolvesImage() {
 		return nil
 	}
-	ref, err := swarmnet.ParseImage(c.Image)
-	if err != nil || ref.Digest != "" {
-		return err
-	}
-	if images, remote := a.images(ctx); remote == nil {
-		var r *pb.ResolveImageResponse
-		r, err = images.ResolveImage(ctx, &pb.ImageRequest{Image: c.Image, Pull: wire.PullPolicyToProto(c.Pull)})
-		if ref.Digest = r.GetDigest(); r.GetWarning() != "" {
-			fmt.Fprintln(a.stderr, "note:", r.GetWarning())
-		}
-	} else if c.Pull != swarmnet.PullNever {
-		ref.Digest, err = containerd.Registries{}.Resolve(ctx, ref)
+	warning, err := a.ops().PinImage(ctx, c)
+	if warning != "" {
+		fmt.Fprintln(a.stderr, "note:", warning)
 	}
 	if err != nil {
 		return fmt.Errorf("%s (--no-resolve-image leaves it to the nodes)", explain(err))
 	}
-	c.Image = ref.String()
 	return nil
 }

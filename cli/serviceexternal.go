@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // checkExternal returns an error for flags that concern tasks if the service is external.
@@ -32,7 +33,7 @@ func serviceCommand(cmd *cobra.Command, f *specflags.Flags, args []string) error
 	}
 	if len(args) > 0 {
 		return usagef("`%s` takes no COMMAND with --mode external: sandboxes join the service, "+
-			"as in `swarmnet run --label %s=NAME -- COMMAND`", cmd.CommandPath(), serviceLabel)
+			"as in `swarmnet run --label %s=NAME -- COMMAND`", cmd.CommandPath(), ops.ServiceLabel)
 	}
 	return nil
 }

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/swarmnet/swarmnet"
 )
 
@@ -17,7 +14,7 @@ import (
 func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int, rm []string) error {
 	on := slices.Clone(s.Networks[:had])
 	for _, ref := range rm {
-		n, err := a.serviceNetwork(ctx, ref)
+		n, err := a.ops().ServiceNetwork(ctx, ref)
 		if err != nil {
 			return err
 		}
@@ -28,8 +25,8 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int
 		on = left
 	}
 	for _, att := range s.Networks[had:] {
-		n, err := a.serviceNetwork(ctx, string(att.Network))
-		if err := cmp.Or(err, n.forServices()); err != nil {
+		n, err := a.ops().ServiceNetwork(ctx, string(att.Network))
+		if err := cmp.Or(err, n.ForServices()); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(on, func(o swarmnet.NetworkAttachment) bool { return o.Network == n.ID }) {
@@ -40,37 +37,6 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int
 	}
 	s.Networks = on
 	return nil
-}
-
-// serviceNetwork finds a network. It also finds the network host if the client asks a manager, which does not list it.
-func (a *app) serviceNetwork(ctx context.Context, ref string) (network, error) {
-	n, err := a.network(ctx, ref)
-	if err != nil && ref == swarmnet.DriverHost {
-		n.ID, n.Spec.Name, err = swarmnet.PredefinedNetworkID(ref), ref, nil
-	}
-	return n, err
-}
-
-// forServices returns an error for a network that users have made on this node. The managers do not know it.
-func (n network) forServices() error {
-	if !n.local || n.predefined() {
-		return nil
-	}
-	return fmt.Errorf("network %s is a %s network of this node alone, and tasks run on any node: use an overlay network, or host",
-		n.Spec.Name, n.Spec.Driver)
-}
-
-// explainNodeNetwork returns the managers' error for a new service, or a better one if it names a network of this node.
-func (a *app) explainNodeNetwork(ctx context.Context, s swarmnet.ServiceSpec, refusal error) error {
-	if status.Code(refusal) != codes.NotFound {
-		return refusal
-	}
-	for _, att := range s.Networks {
-		if n, err := a.network(ctx, string(att.Network)); err == nil && n.forServices() != nil {
-			return n.forServices()
-		}
-	}
-	return refusal
 }
 
 // noteIPv4Only prints a note if IPv6 clients cannot reach a service's published ports. on are its networks, with the

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -72,12 +73,12 @@ func (r *statsReader) next(ctx context.Context, _ bool) ([]*pb.SandboxStats, err
 	if err == nil && r.redraw {
 		fmt.Fprint(r.a.stdout, "\033[H\033[J")
 	}
-	sortBy(all, func(s *pb.SandboxStats) string { return naturalKey(s.GetName()) })
+	ordered.SortBy(all, func(s *pb.SandboxStats) string { return ordered.NaturalKey(s.GetName()) })
 	return all, err
 }
 
 func (r *statsReader) read(ctx context.Context) ([]*pb.SandboxStats, error) {
-	local, err := r.a.node(ctx)
+	local, err := r.a.ops().Local(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -11,29 +11,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
-	"github.com/swarmnet/swarmnet/proto/wire"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 )
-
-// taskSource selects the tasks of a service, those of a node, or all tasks.
-type taskSource struct{ service, node string }
-
-func (a *app) tasks(ctx context.Context, src taskSource) ([]swarmnet.Task, error) {
-	control, err := a.control(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list, err := listTasks(ctx, control, src)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]swarmnet.Task, len(list))
-	for i, m := range list {
-		if out[i], err = wire.TaskFromProto(m); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
-}
 
 func (a *app) servicePsCmd() *cobra.Command {
 	cmd := a.tasksCmd("ps SERVICE…", "List the tasks of services", func(_ context.Context, args []string) ([]taskSource, error) {
@@ -42,7 +22,7 @@ func (a *app) servicePsCmd() *cobra.Command {
 		}
 		var out []taskSource
 		for _, ref := range args {
-			out = append(out, taskSource{service: ref})
+			out = append(out, taskSource{Service: ref})
 		}
 		return out, nil
 	})
@@ -101,14 +81,7 @@ func portNotes(tasks []taskInfo) []string {
 }
 
 func (t taskInfo) shortName() string {
-	if t.Standalone() {
-		return t.Name()
-	}
-	name := t.ServiceName
-	if t.Slot != 0 {
-		return fmt.Sprintf("%s.%d", name, t.Slot)
-	}
-	return name + "." + swarmnet.ShortID(t.Node)
+	return ops.ShortName(t.Task)
 }
 
 type taskRow struct{ ID, Name, Node, DesiredState, CurrentState, Error, Ports, Image string }
@@ -176,7 +149,7 @@ func (t taskInfo) row(noTrunc bool) taskRow {
 }
 
 func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, error) {
-	nodes, err := a.nodes(ctx)
+	nodes, err := a.ops().Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -186,13 +159,13 @@ func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, 
 	}
 	var out []taskInfo
 	for _, src := range sources {
-		tasks, err := a.tasks(ctx, src)
+		tasks, err := a.ops().Tasks(ctx, src)
 		if err != nil {
 			return nil, err
 		}
 		var joined []swarmnet.PortSpec
-		if src.service != "" && slices.ContainsFunc(tasks, swarmnet.Task.Standalone) { // an external service, whose ports lead to these sandboxes
-			s, _, err := a.service(ctx, src.service)
+		if src.Service != "" && slices.ContainsFunc(tasks, swarmnet.Task.Standalone) { // an external service, whose ports lead to these sandboxes
+			s, err := a.ops().Service(ctx, src.Service)
 			if err != nil {
 				return nil, err
 			}
@@ -211,7 +184,7 @@ func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, 
 	}
 	// Sort the newest task of each slot first, and the earlier ones below it.
 	slices.SortStableFunc(out, func(x, y taskInfo) int {
-		if c := strings.Compare(naturalKey(x.shortName()), naturalKey(y.shortName())); c != 0 {
+		if c := strings.Compare(ordered.NaturalKey(x.shortName()), ordered.NaturalKey(y.shortName())); c != 0 {
 			return c
 		}
 		return int(int64(y.Meta.Created) - int64(x.Meta.Created))

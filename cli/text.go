@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,29 +32,6 @@ func hasLabel(labels map[string]string, want string) bool {
 	k, v, hasValue := strings.Cut(want, "=")
 	got, ok := labels[k]
 	return ok && (!hasValue || got == v)
-}
-
-func sortBy[T any](s []T, key func(T) string) {
-	slices.SortStableFunc(s, func(a, b T) int { return strings.Compare(key(a), key(b)) })
-}
-
-// naturalKey returns a sort key that orders n2 before n10, by padding numbers.
-func naturalKey(s string) string {
-	var b strings.Builder
-	for i := 0; i < len(s); {
-		j := i
-		for j < len(s) && unicode.IsDigit(rune(s[j])) {
-			j++
-		}
-		if j > i {
-			fmt.Fprintf(&b, "%020s", s[i:j])
-			i = j
-			continue
-		}
-		b.WriteByte(s[i])
-		i++
-	}
-	return b.String()
 }
 
 // ago returns the time since at in docker's form.

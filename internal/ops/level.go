@@ -1,4 +1,4 @@
-package cli
+package ops
 
 import (
 	"context"
@@ -29,11 +29,11 @@ func serviceLevel(s swarmnet.ServiceSpec) uint32 {
 
 // checkDaemonLevel returns an error if the node's daemon is too old for a spec.
 func checkDaemonLevel(ctx context.Context, local pb.LocalClient, t swarmnet.TaskSpec) error {
-	return checkDaemonKnows(ctx, local, levelOf(t))
+	return CheckDaemonKnows(ctx, local, levelOf(t))
 }
 
-// checkDaemonKnows returns an error if the node's daemon does not know a feature level.
-func checkDaemonKnows(ctx context.Context, local pb.LocalClient, level uint32) error {
+// CheckDaemonKnows returns an error if the node's daemon does not know a feature level.
+func CheckDaemonKnows(ctx context.Context, local pb.LocalClient, level uint32) error {
 	if level == 0 {
 		return nil
 	}
@@ -45,8 +45,8 @@ func checkDaemonKnows(ctx context.Context, local pb.LocalClient, level uint32) e
 	return err
 }
 
-// checkClusterLevel returns an error if the cluster's feature level is below level.
-func checkClusterLevel(ctx context.Context, control pb.ControlClient, level uint32) error {
+// CheckClusterLevel returns an error if the cluster's feature level is below level.
+func CheckClusterLevel(ctx context.Context, control pb.ControlClient, level uint32) error {
 	if level == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package cli
+package ops
 
 import (
 	"cmp"
@@ -10,9 +10,6 @@ import (
 )
 
 const (
-	// verifyEnv sets the default of --verify.
-	verifyEnv     = "SWARMNET_VERIFY"
-	defaultVerify = 5 * time.Second
 	// verifyPeriod is the interval between two checks of new tasks. Each check reads all tasks of the service.
 	verifyPeriod = 500 * time.Millisecond
 	// maxEarlyEnds is the number of failed verifications after which a command stops waiting.
@@ -28,12 +25,12 @@ type verifier struct {
 
 // verify watches the new tasks of a converged service, and reports whether they kept running. It returns an error if
 // further waiting is of no use.
-func (a *app) verify(ctx context.Context, v *verifier, s swarmnet.Service, p *progress) (bool, error) {
+func (c Client) verify(ctx context.Context, v *verifier, s swarmnet.Service, w Waiting) (bool, error) {
 	if v.period == 0 || s.Spec.Mode == swarmnet.External {
 		return true, nil
 	}
-	source := taskSource{service: string(s.ID)}
-	tasks, err := a.tasks(ctx, source)
+	source := TaskSource{Service: string(s.ID)}
+	tasks, err := c.Tasks(ctx, source)
 	if err != nil {
 		return false, err
 	}
@@ -41,13 +38,13 @@ func (a *app) verify(ctx context.Context, v *verifier, s swarmnet.Service, p *pr
 	if left <= 0 {
 		return true, nil
 	}
-	p.show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
+	w.Show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
 	for end := time.Now().Add(left); time.Now().Before(end); {
 		select {
 		case <-ctx.Done():
 		case <-time.After(min(verifyPeriod, time.Until(end))):
 		}
-		if tasks, err = a.tasks(ctx, source); err != nil {
+		if tasks, err = c.Tasks(ctx, source); err != nil {
 			return false, err
 		}
 		why := earlyEnd(watched, tasks)
@@ -57,7 +54,7 @@ func (a *app) verify(ctx context.Context, v *verifier, s swarmnet.Service, p *pr
 		if v.failed++; v.failed == maxEarlyEnds || s.Spec.Task.Restart.Condition == swarmnet.RestartNone {
 			return false, notRunningError(s, why)
 		}
-		p.end(why)
+		w.End(why)
 		return false, nil
 	}
 	return true, nil
@@ -79,7 +76,8 @@ func (v *verifier) newTasks(s swarmnet.Service, tasks []swarmnet.Task) (map[swar
 // startedAndFailed reports whether the change has started a task that then failed. An older failure says nothing about
 // the change, because the managers may be about to remove or replace that task.
 func (v *verifier) startedAndFailed(t swarmnet.Task) bool {
-	return t.Meta.Created >= v.since && (t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected)
+	return t.Meta.Created >= v.since &&
+		(t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected)
 }
 
 // earlyEnd describes a watched task that does not run, or returns "". A task that succeeds and is not restarted has
@@ -93,7 +91,7 @@ func earlyEnd(watched map[swarmnet.TaskID]bool, tasks []swarmnet.Task) string {
 		found++
 		done := t.Status.State == swarmnet.TaskComplete && t.Spec.Restart.Condition != swarmnet.RestartAny
 		if t.Status.State != swarmnet.TaskRunning && !done {
-			return fmt.Sprintf("task %s ended soon after its start: %s", taskInfo{Task: t}.shortName(),
+			return fmt.Sprintf("task %s ended soon after its start: %s", ShortName(t),
 				cmp.Or(t.Status.Err, t.Status.Message, t.Status.State.String()))
 		}
 	}

@@ -1,4 +1,4 @@
-package cli
+package ops
 
 import (
 	"context"
@@ -32,7 +32,8 @@ func allPages[M any](get func(token string) (page []M, next string, err error)) 
 	}
 }
 
-func listNodes(ctx context.Context, c pb.ControlClient) (nodes []*pb.Node, managers []*pb.ManagerStatus, err error) {
+// ListNodes returns the nodes of all pages, and the status of the managers.
+func ListNodes(ctx context.Context, c pb.ControlClient) (nodes []*pb.Node, managers []*pb.ManagerStatus, err error) {
 	nodes, err = allPages(func(token string) ([]*pb.Node, string, error) {
 		r, err := c.ListNodes(ctx, &pb.ListNodesRequest{PageSize: pageSize, PageToken: token})
 		managers = r.GetManagers()
@@ -41,23 +42,26 @@ func listNodes(ctx context.Context, c pb.ControlClient) (nodes []*pb.Node, manag
 	return nodes, managers, err
 }
 
-func listNetworks(ctx context.Context, c pb.ControlClient) ([]*pb.Network, error) {
+// ListNetworks returns the cluster's networks of all pages.
+func ListNetworks(ctx context.Context, c pb.ControlClient) ([]*pb.Network, error) {
 	return allPages(func(token string) ([]*pb.Network, string, error) {
 		r, err := c.ListNetworks(ctx, &pb.ListNetworksRequest{PageSize: pageSize, PageToken: token})
 		return r.GetNetworks(), r.GetNextPageToken(), err
 	})
 }
 
-func listServices(ctx context.Context, c pb.ControlClient) ([]*pb.Service, error) {
+// ListServices returns the services of all pages.
+func ListServices(ctx context.Context, c pb.ControlClient) ([]*pb.Service, error) {
 	return allPages(func(token string) ([]*pb.Service, string, error) {
 		r, err := c.ListServices(ctx, &pb.ListServicesRequest{PageSize: pageSize, PageToken: token})
 		return r.GetServices(), r.GetNextPageToken(), err
 	})
 }
 
-func listTasks(ctx context.Context, c pb.ControlClient, src taskSource) ([]*pb.Task, error) {
+func listTasks(ctx context.Context, c pb.ControlClient, src TaskSource) ([]*pb.Task, error) {
 	return allPages(func(token string) ([]*pb.Task, string, error) {
-		r, err := c.ListTasks(ctx, &pb.ListTasksRequest{Service: src.service, Node: src.node, PageSize: pageSize, PageToken: token})
+		r, err := c.ListTasks(ctx, &pb.ListTasksRequest{Service: src.Service, Node: src.Node,
+			PageSize: pageSize, PageToken: token})
 		return r.GetTasks(), r.GetNextPageToken(), err
 	})
 }

@@ -1,4 +1,4 @@
-package cli
+package ops
 
 import (
 	"net/netip"
@@ -10,7 +10,7 @@ import (
 type container struct{ Name, EndpointID, MacAddress, IPv4Address, IPv6Address string }
 
 // containers returns the sandboxes and tasks with an endpoint on a network, by id.
-func containers(boxes []sandboxInfo, network swarmnet.NetworkID) map[string]container {
+func containers(boxes []Sandbox, network swarmnet.NetworkID) map[string]container {
 	out := map[string]container{}
 	for _, s := range boxes {
 		for _, e := range s.Endpoints {

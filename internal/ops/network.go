@@ -1,0 +1,208 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ipam"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// EncryptionLevel is the feature level of encrypted networks. An older manager would silently ignore their settings.
+const EncryptionLevel = 3
+
+// CreateNetwork creates an overlay in the cluster and any other network on the node. A name that exists in either of
+// them is refused, because commands could not tell the two networks apart.
+func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id string, err error) {
+	set, err := c.Networks(ctx)
+	if err != nil {
+		return "", err
+	}
+	overlay := s.Driver == swarmnet.DriverOverlay
+	for _, n := range set.All {
+		if strings.EqualFold(n.Spec.Name, s.Name) && n.Local == overlay {
+			return "", fmt.Errorf("network %q exists already: %s %s, of %s: choose another name",
+				n.Spec.Name, n.Spec.Driver, swarmnet.ShortID(n.ID), n.owner())
+		}
+	}
+	req := &pb.CreateNetworkRequest{Spec: wire.NetworkSpecToProto(s)}
+	if !overlay {
+		local, err := c.Local(ctx)
+		if err != nil {
+			return "", err
+		}
+		n, err := local.CreateNetwork(ctx, req)
+		return n.GetId(), err
+	}
+	control, err := c.control(ctx)
+	if err != nil {
+		return "", err
+	}
+	if s.Encrypted {
+		err = CheckClusterLevel(ctx, control, EncryptionLevel)
+	}
+	var n *pb.Network
+	if err == nil {
+		n, err = control.CreateNetwork(ctx, req)
+	}
+	if err != nil && c.InNoCluster(ctx, err) {
+		return "", fmt.Errorf("an overlay network is a cluster's, and this node is in none: " +
+			"make one with `swarmnet cluster init`, or become a member with `swarmnet cluster join`")
+	}
+	return n.GetId(), err
+}
+
+// RemoveNetwork removes a network from the node or the cluster that has it.
+func (c Client) RemoveNetwork(ctx context.Context, n Network) error {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	ref := &pb.ObjectRef{Ref: string(n.ID)}
+	if n.Local {
+		_, err = pb.NewLocalClient(conn).RemoveNetwork(ctx, ref)
+	} else {
+		_, err = pb.NewControlClient(conn).RemoveNetwork(ctx, ref)
+	}
+	return err
+}
+
+// MarkUsed sets the field Used of each network.
+func (c Client) MarkUsed(ctx context.Context, set NetworkSet) error {
+	used, err := c.usedNetworks(ctx, set)
+	for i, n := range set.All {
+		set.All[i].Used = used[n.ID] || used[swarmnet.NetworkID(n.Spec.Name)]
+	}
+	return err
+}
+
+// usedNetworks returns the networks with a service, task or sandbox of this node, or with one that is about to join.
+// The keys are ids, or names if a spec has the name.
+func (c Client) usedNetworks(ctx context.Context, set NetworkSet) (map[swarmnet.NetworkID]bool, error) {
+	used := map[swarmnet.NetworkID]bool{}
+	if slices.ContainsFunc(set.All, func(n Network) bool { return n.Local }) {
+		boxes, err := c.Sandboxes(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range boxes {
+			for _, n := range s.Spec.Networks {
+				used[n.Network] = true
+			}
+			for _, e := range s.Endpoints {
+				used[e.Network] = true
+			}
+		}
+	}
+	if !slices.ContainsFunc(set.All, func(n Network) bool { return !n.Local }) {
+		return used, nil
+	}
+	services, err := c.Services(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range services {
+		for _, n := range s.Spec.Networks {
+			used[n.Network] = true
+		}
+	}
+	ends, err := c.Endpoints(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range ends {
+		used[e.Network] = true
+	}
+	return used, nil
+}
+
+// Endpoints returns the endpoints on one network of the cluster. If network is empty, it returns all endpoints.
+func (c Client) Endpoints(ctx context.Context, network string) ([]swarmnet.Endpoint, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := listEndpoints(ctx, control, network)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]swarmnet.Endpoint, len(list))
+	for i, m := range list {
+		if out[i], err = wire.EndpointFromProto(m); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// Clashes returns the overlaps between networks of the cluster and the routes that its nodes report.
+func (c Client) Clashes(ctx context.Context, networks ...swarmnet.Network) ([]ipam.Clash, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, _, err := ListNodes(ctx, control)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []swarmnet.Node
+	for _, m := range list {
+		n, err := wire.NodeFromProto(m)
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, n)
+	}
+	return ipam.Clashes(networks, slices.Values(nodes)), nil
+}
+
+// NetworkByID returns a network. It asks the node first, which needs no quorum.
+func (c Client) NetworkByID(ctx context.Context, id swarmnet.NetworkID) (swarmnet.Network, error) {
+	ref := &pb.ObjectRef{Ref: string(id)}
+	if local, err := c.Local(ctx); err == nil {
+		if m, err := local.GetNetwork(ctx, ref); err == nil {
+			return wire.NetworkFromProto(m)
+		}
+	}
+	n, err := c.Network(ctx, string(id))
+	return n.Network, err
+}
+
+// ServiceNetwork finds a network. It also finds the network host if the client asks a manager, which does not list it.
+func (c Client) ServiceNetwork(ctx context.Context, ref string) (Network, error) {
+	n, err := c.Network(ctx, ref)
+	if err != nil && ref == swarmnet.DriverHost {
+		n.ID, n.Spec.Name, err = swarmnet.PredefinedNetworkID(ref), ref, nil
+	}
+	return n, err
+}
+
+// ForServices returns an error for a network that users have made on this node. The managers do not know it.
+func (n Network) ForServices() error {
+	if !n.Local || n.Predefined() {
+		return nil
+	}
+	return fmt.Errorf("network %s is a %s network of this node alone, and tasks run on any node: "+
+		"use an overlay network, or host",
+		n.Spec.Name, n.Spec.Driver)
+}
+
+// explainNodeNetwork returns the managers' error for a new service, or a better one if it names a network of this node.
+func (c Client) explainNodeNetwork(ctx context.Context, s swarmnet.ServiceSpec, refusal error) error {
+	if status.Code(refusal) != codes.NotFound {
+		return refusal
+	}
+	for _, att := range s.Networks {
+		if n, err := c.Network(ctx, string(att.Network)); err == nil && n.ForServices() != nil {
+			return n.ForServices()
+		}
+	}
+	return refusal
+}

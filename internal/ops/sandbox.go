@@ -1,0 +1,94 @@
+package ops
+
+import (
+	"context"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// These labels mark the sandboxes that are tasks of a service.
+const (
+	ServiceLabel = "swarmnet.service"
+	TaskLabel    = "swarmnet.task"
+)
+
+// Sandbox is a sandbox of this node as inspect shows it. Service is set if the sandbox is a service's task.
+type Sandbox struct {
+	swarmnet.Sandbox
+	Service string
+}
+
+// SandboxFrom converts a sandbox. That of a task gets the labels of its service and task.
+func SandboxFrom(m *pb.Sandbox) (Sandbox, error) {
+	s, err := wire.SandboxFromProto(m)
+	info := Sandbox{Sandbox: s, Service: m.GetService()}
+	if info.Service != "" {
+		labels := map[string]string{ServiceLabel: info.Service, TaskLabel: string(s.ID)}
+		for k, v := range s.Spec.Task.Labels {
+			labels[k] = v
+		}
+		info.Spec.Task.Labels = labels
+	}
+	return info, err
+}
+
+// Sandboxes returns all sandboxes of this node, including stopped ones, the newest first.
+func (c Client) Sandboxes(ctx context.Context) ([]Sandbox, error) {
+	local, err := c.Local(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, err := local.ListSandboxes(ctx, &pb.ListSandboxesRequest{All: true})
+	if err != nil {
+		return nil, err
+	}
+	out := make([]Sandbox, len(r.GetSandboxes()))
+	for i, m := range r.GetSandboxes() {
+		if out[i], err = SandboxFrom(m); err != nil {
+			return nil, err
+		}
+	}
+	ordered.SortBy(out, func(s Sandbox) string { return string(s.ID) })
+	newestFirst(out)
+	return out, nil
+}
+
+// Sandbox returns a sandbox of this node, and the client that it was read with.
+func (c Client) Sandbox(ctx context.Context, ref string) (Sandbox, pb.LocalClient, error) {
+	local, err := c.Local(ctx)
+	if err != nil {
+		return Sandbox{}, nil, err
+	}
+	m, err := local.GetSandbox(ctx, &pb.ObjectRef{Ref: ref})
+	if err != nil {
+		return Sandbox{}, nil, err
+	}
+	s, err := SandboxFrom(m)
+	return s, local, err
+}
+
+func newestFirst(s []Sandbox) {
+	slices.SortStableFunc(s, func(a, b Sandbox) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
+}
+
+// StartSandbox creates and starts a sandbox if the daemon knows all its settings.
+func StartSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.SandboxSpec) (Sandbox, error) {
+	if err := checkDaemonLevel(ctx, local, spec.Task); err != nil {
+		return Sandbox{}, err
+	}
+	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: true})
+	if err != nil {
+		return Sandbox{}, err
+	}
+	return SandboxFrom(m)
+}
+
+// RemoveSandbox removes a sandbox by force, even if ctx has ended.
+func RemoveSandbox(ctx context.Context, local pb.LocalClient, id swarmnet.TaskID) error {
+	_, err := local.RemoveSandbox(context.WithoutCancel(ctx), &pb.RemoveSandboxRequest{Ref: string(id), Force: true})
+	return err
+}

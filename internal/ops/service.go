@@ -1,0 +1,148 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// Service is a service with its progress towards its spec.
+type Service struct {
+	swarmnet.Service
+	Status swarmnet.ServiceStatus
+}
+
+// Services returns all services, sorted by name.
+func (c Client) Services(ctx context.Context) ([]Service, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := ListServices(ctx, control)
+	if err != nil {
+		return nil, err
+	}
+	out, err := c.serviceInfos(ctx, TaskSource{}, list...)
+	ordered.SortBy(out, func(s Service) string { return ordered.NaturalKey(s.Spec.Name) })
+	return out, err
+}
+
+// Service returns the service with a name or an id.
+func (c Client) Service(ctx context.Context, ref string) (Service, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return Service{}, err
+	}
+	m, err := control.GetService(ctx, &pb.ObjectRef{Ref: ref})
+	if err != nil {
+		return Service{}, err
+	}
+	out, err := c.serviceInfos(ctx, TaskSource{Service: m.GetId()}, m)
+	if err != nil {
+		return Service{}, err
+	}
+	return out[0], nil
+}
+
+// serviceInfos converts services. Managers of an older version send no status, so it is computed from the tasks in src.
+func (c Client) serviceInfos(ctx context.Context, src TaskSource, in ...*pb.Service) ([]Service, error) {
+	out := make([]Service, len(in))
+	old := false
+	for i, m := range in {
+		var err error
+		if out[i].Service, err = wire.ServiceFromProto(m); err != nil {
+			return nil, err
+		}
+		if out[i].Status, err = wire.ServiceStatusFromProto(m.GetStatus()); err != nil {
+			return nil, err
+		}
+		old = old || m.GetStatus() == nil
+	}
+	if !old {
+		return out, nil
+	}
+	tasks, err := c.Tasks(ctx, src)
+	if err != nil {
+		return nil, err
+	}
+	infos, err := c.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []swarmnet.Node
+	for _, n := range infos {
+		nodes = append(nodes, n.Node)
+	}
+	slices.SortFunc(tasks, func(x, y swarmnet.Task) int {
+		return cmp.Or(cmp.Compare(x.Slot, y.Slot), cmp.Compare(x.Meta.Created, y.Meta.Created))
+	})
+	byService := map[swarmnet.ServiceID][]swarmnet.Task{}
+	for _, t := range tasks {
+		byService[t.In()] = append(byService[t.In()], t)
+	}
+	for i, s := range out {
+		out[i].Status = orchestrator.Status(s.Service, byService[s.ID], nodes)
+	}
+	return out, nil
+}
+
+// FreeServiceName returns a generated name that no service has.
+func (c Client) FreeServiceName(ctx context.Context) (string, error) {
+	services, err := c.Services(ctx)
+	taken := map[string]bool{}
+	for _, s := range services {
+		taken[s.Spec.Name] = true
+	}
+	return local.FreeName(swarmnet.NewID(), taken), err
+}
+
+// CreateService creates a service if the cluster knows all its settings. prepare may then still change the spec, for
+// example by FreeServiceName and PinImage.
+func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
+	prepare func() error) (*pb.Service, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := CheckClusterLevel(ctx, control, serviceLevel(*spec)); err != nil {
+		return nil, err
+	}
+	if err := prepare(); err != nil {
+		return nil, err
+	}
+	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(*spec)})
+	return m, c.explainNodeNetwork(ctx, *spec, err)
+}
+
+// ChangeService reads a service's spec, changes it and writes the changed fields back. The write fails if the spec has
+// been changed since it was read.
+func (c Client) ChangeService(ctx context.Context, ref string,
+	change func(*swarmnet.ServiceSpec) error) (*pb.Service, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := c.Service(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	was, wasLevel := wire.ServiceSpecToProto(s.Spec), serviceLevel(s.Spec)
+	if err := change(&s.Spec); err != nil {
+		return nil, err
+	}
+	if level := serviceLevel(s.Spec); level > wasLevel || s.Spec.HasPolicy() {
+		if err := CheckClusterLevel(ctx, control, level); err != nil {
+			return nil, err
+		}
+	}
+	spec := wire.ServiceSpecToProto(s.Spec)
+	return control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec, Version: s.Meta.Updated,
+		UpdateMask: wire.ChangedFields(was, spec)})
+}

@@ -1,0 +1,97 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// TaskSource selects the tasks of a service, those of a node, or all tasks.
+type TaskSource struct{ Service, Node string }
+
+// Tasks returns the tasks that src selects.
+func (c Client) Tasks(ctx context.Context, src TaskSource) ([]swarmnet.Task, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := listTasks(ctx, control, src)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]swarmnet.Task, len(list))
+	for i, m := range list {
+		if out[i], err = wire.TaskFromProto(m); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// TaskDetail is a task as inspect shows it.
+type TaskDetail struct {
+	swarmnet.Task
+	Endpoints []swarmnet.Endpoint
+}
+
+// Task returns the task with a name or the beginning of an id. SERVICE.SLOT is the newest task of that slot.
+func (c Client) Task(ctx context.Context, ref string) (out TaskDetail, err error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return out, err
+	}
+	req, named := &pb.ListTasksRequest{IdPrefixes: []string{ref}}, strings.Contains(ref, ".")
+	if named {
+		req = &pb.ListTasksRequest{NamePrefixes: []string{ref}}
+	}
+	r, err := control.ListTasks(ctx, req)
+	if err != nil {
+		return out, err
+	}
+	for _, m := range r.GetTasks() { // older managers ignore the filters
+		t, err := wire.TaskFromProto(m)
+		switch {
+		case err != nil:
+			return out, err
+		case ref != "" && strings.HasPrefix(string(t.ID), ref):
+			if out.ID != "" {
+				return out, fmt.Errorf("%s is the beginning of the ids of several tasks: give more of the id", ref)
+			}
+			out.Task = t
+		case (t.Name() == ref || ShortName(t) == ref) && t.Meta.Created >= out.Meta.Created:
+			out.Task = t
+		}
+	}
+	if out.ID == "" {
+		return out, status.Errorf(codes.NotFound, "task %s does not exist", ref)
+	}
+	for _, m := range r.GetEndpoints() {
+		e, err := wire.EndpointFromProto(m)
+		if err != nil {
+			return out, err
+		}
+		if e.Task == out.ID {
+			out.Endpoints = append(out.Endpoints, e)
+		}
+	}
+	return out, nil
+}
+
+// ShortName returns the name of a task without its id: SERVICE.SLOT, or SERVICE.NODE for a global service.
+func ShortName(t swarmnet.Task) string {
+	if t.Standalone() {
+		return t.Name()
+	}
+	name := t.ServiceName
+	if t.Slot != 0 {
+		return fmt.Sprintf("%s.%d", name, t.Slot)
+	}
+	return name + "." + swarmnet.ShortID(t.Node)
+}

@@ -1,0 +1,104 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// pollPeriod is the interval between two checks for convergence. Each check reads one service.
+const pollPeriod = 50 * time.Millisecond
+
+// answerTimeout bounds how long a command waits for nodes to add a converged service to their balancers.
+const answerTimeout = 10 * time.Second
+
+// Waiting has the settings of WaitForService. All functions must be set.
+type Waiting struct {
+	// Verify is the time for which new tasks must keep running.
+	Verify time.Duration
+	// Live is set if a person watches. Then Show gets every state, and failing tasks do not end the wait. Otherwise
+	// Show gets only new events, as for a log.
+	Live bool
+	// Show gets a status, which replaces the last one. End gets one that stays. Note gets a warning.
+	Show, End, Note func(line string)
+}
+
+// WaitForService returns when a service has converged: see ServiceStatus. changed is the service as the caller left it.
+// It returns an error if that change was paused or rolled back, or if a node reports that it cannot serve the service.
+func (c Client) WaitForService(ctx context.Context, changed *pb.Service, w Waiting) error {
+	v := &verifier{period: w.Verify, since: changed.GetMeta().GetUpdated()}
+	hope := patience{best: -1, told: map[string]bool{}}
+	tick := time.NewTicker(pollPeriod)
+	defer tick.Stop()
+	var running time.Time // since when all tasks run
+	for {
+		s, err := c.Service(ctx, changed.GetId())
+		if err == nil {
+			err = stopped(s.Service, changed.GetSpecVersion())
+		}
+		if err != nil {
+			return err
+		}
+		state := convergence(s)
+		switch {
+		case s.Status.Converged:
+			w.Show(state.String())
+			stable, err := c.verify(ctx, v, s.Service, w)
+			if err != nil {
+				return err
+			}
+			if !stable {
+				running = time.Time{}
+				continue
+			}
+			w.End("service converged")
+			for _, note := range state.nodeProblems(true) {
+				w.Note(note)
+			}
+			return nil
+		case state.failedForGood():
+			tasks, err := c.Tasks(ctx, TaskSource{Service: string(s.ID)})
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(tasks, v.startedAndFailed) {
+				return notRunningError(s.Service, state.trouble())
+			}
+		case !state.awaitsNodes():
+			running = time.Time{}
+		case running.IsZero():
+			running = time.Now()
+		case time.Since(running) > answerTimeout:
+			w.Show(state.String())
+			if failing := state.nodeProblems(true); len(failing) > 0 {
+				return fmt.Errorf("service %s runs, but %s: the nodes go on trying, "+
+					"and `swarmnet diff NODE` shows what is missing", s.Spec.Name, strings.Join(failing, "; "))
+			}
+			w.End("service converged; no word within " + answerTimeout.String() + ": " +
+				strings.Join(state.nodeProblems(false), "; "))
+			return nil
+		}
+		lines, enough := hope.step(state, time.Now())
+		switch {
+		case w.Live:
+			w.Show(cmp.Or(hope.stalled(state, time.Now()), state.String()))
+		case enough:
+			return fmt.Errorf("service %s does not converge: %s: "+
+				"`swarmnet service ps %s` tells more; it goes on trying", s.Spec.Name, state, s.Spec.Name)
+		default:
+			for _, line := range lines {
+				w.Show(line)
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

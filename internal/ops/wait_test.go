@@ -1,0 +1,97 @@
+package ops
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// The problems of nodes are shown once for each reason, with the names of the nodes.
+func TestNodeProblems(t *testing.T) {
+	s := swarmnet.Service{SpecVersion: 1, Allocated: 1}
+	c := convergence{s, swarmnet.ServiceStatus{Running: 1, Updated: 1, Desired: 1, Nodes: 4, Answering: 1}}
+	c.Status.Problems = []swarmnet.ServiceProblem{
+		{Reason: "its ports are not applied: refused", Failed: true, Node: "a", NodeName: "n1"},
+		{Reason: "the node has not applied the service yet", Node: "b", NodeName: "n2"},
+		{Reason: "its ports are not applied: refused", Failed: true, Node: "c", NodeName: "n3"},
+	}
+	got, want := c.nodeProblems(true), []string{"on n1, n3 its ports are not applied: refused"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+	got, want = c.nodeProblems(false), []string{"on n2 the node has not applied the service yet"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if got, want := c.String(), "1 of 1 tasks running, answering on 1 of 4 nodes"; got != want || !c.awaitsNodes() {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+// A rollback is an error only for the update that it undoes.
+func TestStopped(t *testing.T) {
+	for _, c := range []struct {
+		state swarmnet.UpdateState
+		since uint64 // version of the spec that the command has made
+		want  string
+	}{
+		{swarmnet.UpdateRunning, 3, ""},
+		{swarmnet.UpdatePaused, 3, "the update of web stopped: why"},
+		{swarmnet.UpdateRolledBack, 2, "the update of web was rolled back: why"},
+		{swarmnet.UpdateRolledBack, 3, ""},
+	} {
+		s := swarmnet.Service{SpecVersion: 3, Spec: swarmnet.ServiceSpec{Name: "web"},
+			Update: swarmnet.UpdateStatus{State: c.state, Message: "why"}}
+		got := ""
+		if err := stopped(s, c.since); err != nil {
+			got = err.Error()
+		}
+		if got != c.want {
+			t.Errorf("%s since %d: %q, want %q", c.state, c.since, got, c.want)
+		}
+	}
+}
+
+// Without a terminal, progress is printed when more tasks run, and each error once. Tasks that keep failing end the
+// wait.
+func TestPatience(t *testing.T) {
+	p := patience{best: -1, told: map[string]bool{}}
+	start := time.Unix(1000, 0)
+	var told []string
+	progress := func(running uint32, monitor time.Duration, problems ...swarmnet.ServiceProblem) convergence {
+		s := swarmnet.Service{Spec: swarmnet.ServiceSpec{Update: swarmnet.UpdateConfig{Monitor: monitor}}}
+		return convergence{s, swarmnet.ServiceStatus{Running: running, Updated: running, Desired: 2,
+			Problems: problems}}
+	}
+	failed := func(why string) swarmnet.ServiceProblem {
+		return swarmnet.ServiceProblem{Task: "t", Failed: true, Reason: why, TaskState: swarmnet.TaskFailed}
+	}
+	for _, c := range []struct {
+		after  time.Duration
+		c      convergence
+		enough bool
+	}{
+		{0, progress(0, 0), false},
+		{time.Second, progress(1, 0), false},
+		{2 * time.Second, progress(0, 0, failed("exit status 1")), false},
+		{3 * time.Second, progress(1, 0, failed("exit status 1")), false},
+		{29 * time.Second, progress(0, 0, failed("exit status 2")), false},
+		{32 * time.Second, progress(0, 0, swarmnet.ServiceProblem{Task: "t", Failed: true, Reason: "no suitable node",
+			TaskState: swarmnet.TaskPending}), false}, // may succeed later
+		{32 * time.Second, progress(0, time.Minute, failed("exit status 1")), false},
+		{32 * time.Second, progress(0, 0, failed("exit status 1")), true},
+	} {
+		lines, enough := p.step(c.c, start.Add(c.after))
+		if told = append(told, lines...); enough != c.enough {
+			t.Errorf("after %v: %v, want %v", c.after, enough, c.enough)
+		}
+	}
+	const want = "0 of 2 tasks running|1 of 2 tasks running|0 of 2 tasks running: exit status 1|" +
+		"0 of 2 tasks running: exit status 2|0 of 2 tasks running: no suitable node"
+	if got := strings.Join(told, "|"); got != want {
+		t.Errorf("told %s, want %s", got, want)
+	}
+}
