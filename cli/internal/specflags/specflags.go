@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -75,7 +76,7 @@ type Flags struct {
 func Add(cmd *cobra.Command, command Command, lookups Lookups) *Flags {
 	f := &Flags{cmd: cmd, command: command}
 	defaults := swarmnet.DefaultServiceSpec()
-	var last []flag
+	var first, last []flag
 	for i, r := range newDraft(&defaults).table(lookups) {
 		names, v, fl := r.service, r.value, flag{row: i, group: r.group}
 		switch {
@@ -103,13 +104,13 @@ func Add(cmd *cobra.Command, command Command, lookups Lookups) *Flags {
 				if v.removeLast {
 					last = append(last, rm)
 				} else {
-					f.flags = append([]flag{rm}, f.flags...)
+					first = append(first, rm)
 				}
 			}
 		}
 		f.flags = append(f.flags, f.declare(fl, names, v, r.help, r.complete))
 	}
-	f.flags = append(f.flags, last...)
+	f.flags = slices.Concat(first, f.flags, last)
 	return f
 }
 
@@ -129,12 +130,7 @@ func (f *Flags) declare(fl flag, names string, v value, help string, complete co
 
 // Changed reports whether one of the named flags was given.
 func (f *Flags) Changed(names ...string) bool {
-	for _, name := range names {
-		if f.cmd.Flags().Changed(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(names, f.cmd.Flags().Changed)
 }
 
 // givenOf returns the names of the flags of a group that were given.
