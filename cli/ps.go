@@ -94,13 +94,13 @@ func states() (names []string) {
 
 // listed reads the sandboxes, the names of their networks, and the owners of shared network stacks.
 func (a *app) listed(ctx context.Context) ([]listed, error) {
-	boxes, err := a.sandboxes(ctx)
+	boxes, err := a.ops().Sandboxes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	names := map[swarmnet.NetworkID]string{}
-	if set, err := a.networkSet(ctx); err == nil { // without the names, ids are shown
-		for _, n := range set.all {
+	if set, err := a.ops().Networks(ctx); err == nil { // without the names, ids are shown
+		for _, n := range set.All {
 			names[n.ID] = n.Spec.Name
 		}
 	}
@@ -196,14 +196,19 @@ func (l listed) status(now time.Time) string {
 	return title(l.State.String())
 }
 
-func newestFirst(s []sandboxInfo) {
-	slices.SortStableFunc(s, func(a, b sandboxInfo) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
-}
-
 // command returns the quoted command or, for an adopted sandbox, its engine.
 func (l listed) command() string {
 	if a := l.Adoption; a != nil && len(a.Claims) > 0 {
 		return "of " + strconv.Quote(a.Claims[0].Owner)
 	}
 	return strconv.Quote(commandText(l.Spec.Task))
+}
+
+// commandText returns the command of a task for a table. That of a container begins with its image.
+func commandText(t swarmnet.TaskSpec) string {
+	if t.Container == nil {
+		return strings.Join(t.Command, " ")
+	}
+	ref, _ := swarmnet.ParseImage(t.Image()) // the daemon has checked it
+	return strings.Join(slices.Concat([]string{ref.Short()}, t.Container.Entrypoint, t.Container.Args), " ")
 }

@@ -1,15 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
+	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -24,45 +27,32 @@ func (a *app) serviceCmd() *cobra.Command {
 
 func (a *app) serviceCreateCmd() *cobra.Command {
 	var (
-		f    serviceFlags
-		w    waitFlags
-		spec swarmnet.ServiceSpec
+		f *specflags.Flags
+		w waitFlags
 	)
-	cmd := &cobra.Command{Use: "create [FLAGS] -- COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a service", Args: serviceCommand(&f),
+	cmd := &cobra.Command{Use: "create [FLAGS] -- COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a service",
+		Args: func(cmd *cobra.Command, args []string) error { return serviceCommand(cmd, f, args) },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.readEnvFiles(a.stderr); err != nil {
-				return err
-			}
-			if err := f.applyCreate(&spec, args); err != nil {
+			if err := f.ReadFiles(a.stderr); err != nil {
 				return usageError{err}
 			}
-			if err := checkExternal(cmd, &spec); err != nil {
+			spec, err := f.ServiceSpec(args)
+			if err := cmp.Or(checkExternal(cmd, f, spec.Mode), err); err != nil {
 				return usageError{err}
 			}
-			if err := f.apply(cmd, true, &spec); err != nil {
-				return usageError{err}
-			}
-			control, err := a.control(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if err := checkClusterLevel(cmd.Context(), control, serviceLevel(spec)); err != nil {
-				return err
-			}
-			if !cmd.Flags().Changed("name") {
-				if spec.Name, err = a.freeServiceName(cmd.Context()); err != nil {
-					return err
+			m, err := a.ops().CreateService(cmd.Context(), &spec, func() (err error) {
+				if !f.Changed("name") {
+					if spec.Name, err = a.ops().FreeServiceName(cmd.Context()); err != nil {
+						return err
+					}
 				}
-			}
-			if err := a.pinImage(cmd.Context(), f.image, spec.Task.Container); err != nil {
-				return err
-			}
-			m, err := control.CreateService(cmd.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)})
+				return a.resolveImage(cmd.Context(), f, spec.Task.Container)
+			})
 			if err != nil {
-				return a.explainNodeNetwork(cmd.Context(), spec, err)
+				return err
 			}
 			fmt.Fprintln(a.stdout, m.GetId())
-			if f.name == "" && !w.quiet {
+			if !f.Changed("name") && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
 			a.noteServiceNetworks(cmd.Context(), spec)
@@ -72,8 +62,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			return a.wait(cmd.Context(), w, m)
 		}}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
-	f.addCreate(cmd)
-	f.add(cmd)
+	f = specflags.Add(cmd, specflags.Create, a.lookups())
 	w.add(cmd)
 	return cmd
 }
@@ -89,7 +78,7 @@ func (a *app) serviceLsCmd() *cobra.Command {
 		columns: []column[row]{{"ID", "ID"}, {"NAME", "Name"}, {"MODE", "Mode"}, {"REPLICAS", "Replicas"}, {"CONVERGED", "Converged"}, {"COMMAND", "Command"},
 			{"PORTS", "Ports"}},
 		quiet: func(r row) string { return r.ID },
-		list:  func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.services(ctx) },
+		list:  func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.ops().Services(ctx) },
 		row: func(s serviceInfo, noTrunc bool) row {
 			n := s.Status
 			r := row{ID: shortID(s.ID, noTrunc), Name: s.Spec.Name, Mode: s.Spec.Mode.String(), Replicas: fmt.Sprintf("%d/%d", n.Running, n.Desired),
@@ -148,32 +137,8 @@ func portText(s swarmnet.Service) string {
 }
 
 func (a *app) serviceInspectCmd() *cobra.Command {
-	return inspectCmd(a, "SERVICE", "Show all fields of services", a.complete(0, serviceNames), a.inspectService)
-}
-
-func (a *app) inspectService(ctx context.Context, ref string) (any, error) {
-	s, _, err := a.service(ctx, ref)
-	return s, err
-}
-
-// changeService reads a service's spec, changes it and writes the changed fields back. The write fails if the spec has
-// been changed since it was read.
-func (a *app) changeService(ctx context.Context, ref string, change func(*swarmnet.ServiceSpec) error) (*pb.Service, error) {
-	s, control, err := a.service(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	was, wasLevel := wire.ServiceSpecToProto(s.Spec), serviceLevel(s.Spec)
-	if err := change(&s.Spec); err != nil {
-		return nil, err
-	}
-	if level := serviceLevel(s.Spec); level > wasLevel || s.Spec.HasPolicy() {
-		if err := checkClusterLevel(ctx, control, level); err != nil {
-			return nil, err
-		}
-	}
-	spec := wire.ServiceSpecToProto(s.Spec)
-	return control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec, Version: s.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)})
+	get := func(ctx context.Context, ref string) (any, error) { return a.ops().Service(ctx, ref) }
+	return inspectCmd(a, "SERVICE", "Show all fields of services", a.complete(0, serviceNames), get)
 }
 
 func (a *app) serviceScaleCmd() *cobra.Command {
@@ -192,7 +157,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 			order = append(order, name)
 		}
 		for _, name := range order {
-			s, _, err := a.service(cmd.Context(), name)
+			s, err := a.ops().Service(cmd.Context(), name)
 			if err != nil {
 				return err
 			}
@@ -205,7 +170,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 		}
 		var scaled []*pb.Service
 		for _, name := range order {
-			m, err := a.changeService(cmd.Context(), name, func(s *swarmnet.ServiceSpec) error {
+			m, err := a.ops().ChangeService(cmd.Context(), name, func(s *swarmnet.ServiceSpec) error {
 				s.Replicas = wanted[name]
 				return nil
 			})
@@ -228,7 +193,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 
 func (a *app) serviceUpdateCmd() *cobra.Command {
 	var (
-		f        serviceFlags
+		f        *specflags.Flags
 		rollback bool
 		w        waitFlags
 	)
@@ -242,40 +207,34 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			}
 			return a.rollbackService(cmd.Context(), args[0], w)
 		}
-		if err := f.readEnvFiles(a.stderr); err != nil {
-			return err
+		if err := f.ReadFiles(a.stderr); err != nil {
+			return usageError{err}
 		}
-		m, err := a.changeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
-			if err := checkExternal(cmd, s); err != nil {
+		m, err := a.ops().ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
+			had := len(s.Networks)
+			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
 				return usageError{err}
 			}
-			if err := f.applyUpdate(s, args[1:]); err != nil {
-				return usageError{err}
-			}
-			if err := a.editNetworks(cmd.Context(), s, f.networks, f.networkRm); err != nil {
+			if err := a.editNetworks(cmd.Context(), s, had, f.NetworksToLeave()); err != nil {
 				return err
 			}
-			if err := f.apply(cmd, false, s); err != nil {
-				return usageError{err}
-			}
-			return a.pinImage(cmd.Context(), f.image, s.Task.Container)
+			return a.resolveImage(cmd.Context(), f, s.Task.Container)
 		})
 		if err != nil {
 			return err
 		}
 		fmt.Fprintln(a.stdout, args[0])
-		moved := slices.ContainsFunc([]string{"publish-add", "network-add", "network-rm"}, cmd.Flags().Changed)
+		moved := f.Changed("publish-add", "network-add", "network-rm")
 		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && moved && !w.quiet {
 			a.noteServiceNetworks(cmd.Context(), spec)
 		}
-		if (moved || f.policy.given()) && !w.quiet {
+		if (moved || f.Changed("allow-from", "allow-from-add", "allow-from-rm")) && !w.quiet {
 			a.notePolicy(cmd.Context(), m.GetSpec())
 		}
 		return a.wait(cmd.Context(), w, m)
 	}}
-	f.addUpdate(cmd)
+	f = specflags.Add(cmd, specflags.Update, a.lookups())
 	cmd.Flags().BoolVar(&rollback, "rollback", false, "undo the last change, like service rollback")
-	f.add(cmd)
 	w.add(cmd)
 	return cmd
 }
@@ -313,4 +272,34 @@ func (a *app) serviceRmCmd() *cobra.Command {
 			return err
 		})
 	}}
+}
+
+// checkRollbackAlone returns an error if service update has --rollback and a change, too.
+func checkRollbackAlone(cmd *cobra.Command, args []string) (err error) {
+	if len(args) > 1 {
+		return usagef("--rollback takes no COMMAND: it restores the previous one")
+	}
+	var waiting cobra.Command
+	new(waitFlags).add(&waiting)
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Name != "rollback" && waiting.Flags().Lookup(f.Name) == nil {
+			err = usagef("--rollback does not go with --%s: it restores all previous settings", f.Name)
+		}
+	})
+	return err
+}
+
+// resolveImage ties the image of --image to its current digest, unless the flags forbid it.
+func (a *app) resolveImage(ctx context.Context, f *specflags.Flags, c *swarmnet.Container) error {
+	if !f.ResolvesImage() {
+		return nil
+	}
+	warning, err := a.ops().PinImage(ctx, c)
+	if warning != "" {
+		fmt.Fprintln(a.stderr, "note:", warning)
+	}
+	if err != nil {
+		return fmt.Errorf("%s (--no-resolve-image leaves it to the nodes)", explain(err))
+	}
+	return nil
 }

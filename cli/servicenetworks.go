@@ -6,18 +6,15 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/parse"
 )
 
-// editNetworks removes a service from networks and adds it to others. Any reference to a network is accepted.
-func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm []string) error {
-	on := slices.Clone(s.Networks)
+// editNetworks removes a service from the networks in rm, and resolves those that follow the had networks that it was
+// on. Any reference to a network is accepted.
+func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int, rm []string) error {
+	on := slices.Clone(s.Networks[:had])
 	for _, ref := range rm {
-		n, err := a.serviceNetwork(ctx, ref)
+		n, err := a.ops().ServiceNetwork(ctx, ref)
 		if err != nil {
 			return err
 		}
@@ -27,13 +24,9 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm
 		}
 		on = left
 	}
-	atts, err := parse.Attachments(add)
-	if err != nil {
-		return usageError{err}
-	}
-	for _, att := range atts {
-		n, err := a.serviceNetwork(ctx, string(att.Network))
-		if err := cmp.Or(err, n.forServices()); err != nil {
+	for _, att := range s.Networks[had:] {
+		n, err := a.ops().ServiceNetwork(ctx, string(att.Network))
+		if err := cmp.Or(err, n.ForServices()); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(on, func(o swarmnet.NetworkAttachment) bool { return o.Network == n.ID }) {
@@ -44,37 +37,6 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, add, rm
 	}
 	s.Networks = on
 	return nil
-}
-
-// serviceNetwork finds a network. It also finds the network host if the client asks a manager, which does not list it.
-func (a *app) serviceNetwork(ctx context.Context, ref string) (network, error) {
-	n, err := a.network(ctx, ref)
-	if err != nil && ref == swarmnet.DriverHost {
-		n.ID, n.Spec.Name, err = swarmnet.PredefinedNetworkID(ref), ref, nil
-	}
-	return n, err
-}
-
-// forServices returns an error for a network that users have made on this node. The managers do not know it.
-func (n network) forServices() error {
-	if !n.local || n.predefined() {
-		return nil
-	}
-	return fmt.Errorf("network %s is a %s network of this node alone, and tasks run on any node: use an overlay network, or host",
-		n.Spec.Name, n.Spec.Driver)
-}
-
-// explainNodeNetwork returns the managers' error for a new service, or a better one if it names a network of this node.
-func (a *app) explainNodeNetwork(ctx context.Context, s swarmnet.ServiceSpec, refusal error) error {
-	if status.Code(refusal) != codes.NotFound {
-		return refusal
-	}
-	for _, att := range s.Networks {
-		if n, err := a.network(ctx, string(att.Network)); err == nil && n.forServices() != nil {
-			return n.forServices()
-		}
-	}
-	return refusal
 }
 
 // noteIPv4Only prints a note if IPv6 clients cannot reach a service's published ports. on are its networks, with the
