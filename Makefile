@@ -194,7 +194,7 @@ verify: $(TOOLS)/stamp apidiff
 	$(GO) tool staticcheck ./...
 	$(GO) test ./internal/testing/archtest
 	cd proto && PATH=$(TOOLS):$$PATH buf lint
-	cd proto && PATH=$(TOOLS):$$PATH buf breaking --against baseline.binpb
+	cd proto && for release in baseline*.binpb; do $(TOOLS)/buf breaking --against $$release; done
 	rm -rf .cache/proto && mkdir -p .cache/proto && cd proto && PATH=$(TOOLS):$$PATH buf generate -o $(CURDIR)/.cache/proto
 	for f in $$(cd proto && ls swarmnet/v1/*.pb.go); do diff -q proto/$$f .cache/proto/$$f || { echo "proto/$$f is stale: run make proto"; exit 1; }; done
 	cp docs/api.md .cache/ && $(call APIDOC,$(CURDIR)/.cache/api.md)
@@ -213,6 +213,7 @@ APIDOC = cd proto && PATH=$(TOOLS):$$PATH buf build -o - | $(GO) run ../internal
 proto: $(TOOLS)/stamp
 	cd proto && PATH=$(TOOLS):$$PATH buf lint && PATH=$(TOOLS):$$PATH buf generate
 	$(call APIDOC,$(CURDIR)/docs/api.md)
+	$(GO) run ./internal/speclevel/gen level_gen.go
 
 # buf, its plugins and apidiff live in a module apart: they need minutes to build and nobody else's versions.
 $(TOOLS)/stamp: tools/go.mod tools/go.sum

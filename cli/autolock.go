@@ -16,7 +16,6 @@ import (
 
 const (
 	autolockUsage = "require the unlock key after each start of a manager"
-	autolockLevel = 3 // feature level
 )
 
 func (a *app) unlockCmd() *cobra.Command {

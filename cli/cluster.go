@@ -141,7 +141,7 @@ func (a *app) clusterInitCmd() *cobra.Command {
 			return err
 		}
 		if f.autolock {
-			if err := ops.CheckDaemonKnows(cmd.Context(), local, autolockLevel); err != nil {
+			if err := ops.CheckDaemonKnows(cmd.Context(), local, swarmnet.AutolockLevel); err != nil {
 				return err
 			}
 		}
@@ -281,12 +281,12 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 			return err
 		}
 		if c.Spec.Encryption != (swarmnet.Encryption{}) {
-			if err := ops.CheckClusterLevel(cmd.Context(), control, ops.EncryptionLevel); err != nil {
+			if err := ops.CheckClusterLevel(cmd.Context(), control, swarmnet.EncryptionLevel); err != nil {
 				return err
 			}
 		}
 		if cmd.Flags().Changed("autolock") {
-			if err := ops.CheckClusterLevel(cmd.Context(), control, autolockLevel); err != nil {
+			if err := ops.CheckClusterLevel(cmd.Context(), control, swarmnet.AutolockLevel); err != nil {
 				return err
 			}
 		}

@@ -15,9 +15,6 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// limitedTokenLevel is the feature level of join tokens with an expiry or a number of uses.
-const limitedTokenLevel = 3
-
 type joinTokenFlags struct {
 	rotate, quiet bool
 	expires       time.Duration
@@ -48,7 +45,7 @@ func (f joinTokenFlags) request(ctx context.Context, c pb.ControlClient, role sw
 		}
 		return r.GetToken(), note, err
 	}
-	if err := ops.CheckClusterLevel(ctx, c, limitedTokenLevel); err != nil {
+	if err := ops.CheckClusterLevel(ctx, c, swarmnet.LimitedTokenLevel); err != nil {
 		return "", "", err
 	}
 	req := &pb.CreateJoinTokenRequest{Role: wire.RoleToProto(role), MaxUses: f.uses}

@@ -48,7 +48,7 @@ func ready(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool
 		return ep.State == swarmnet.TaskRunning
 	}
 	// If a task has reached the state running, it was up before, so the row is late. A sandbox may run several times.
-	task := ep.Service != "" && set.Services[ep.Service].Spec.Mode != swarmnet.External
+	task := ep.Service != "" && set.Services[ep.Service].Spec.Mode.OwnsTasks()
 	if view.Nodes[ep.Node] == CutOff && !task { // the row may be from an earlier run
 		return ep.State == swarmnet.TaskRunning
 	}

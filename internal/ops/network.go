@@ -15,9 +15,6 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// EncryptionLevel is the feature level of encrypted networks. An older manager would silently ignore their settings.
-const EncryptionLevel = 3
-
 // CreateNetwork creates an overlay in the cluster and any other network on the node. A name that exists in either of
 // them is refused, because commands could not tell the two networks apart.
 func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id string, err error) {
@@ -46,7 +43,7 @@ func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id s
 		return "", err
 	}
 	if s.Encrypted {
-		err = CheckClusterLevel(ctx, control, EncryptionLevel)
+		err = CheckClusterLevel(ctx, control, swarmnet.EncryptionLevel)
 	}
 	var n *pb.Network
 	if err == nil {

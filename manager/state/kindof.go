@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"reflect"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -34,6 +35,7 @@ type kind interface {
 	describe(Object) (k Kind, id, name string)
 	shown() []string
 	share(*State)
+	lastChange(*State) time.Time
 	allEntries(*State, emit)
 	write(*State, *itemWriter)
 	load(*tx, proto.Message) error
@@ -84,6 +86,15 @@ func (k *kindOf[T, M]) describe(o Object) (_ Kind, id, name string) {
 func (k *kindOf[T, M]) shown() []string { return k.settings }
 
 func (k *kindOf[T, M]) share(s *State) { k.table(s).share() }
+
+func (k *kindOf[T, M]) lastChange(s *State) (last time.Time) {
+	for _, it := range k.table(s).all() {
+		if _, meta := k.key(&it.v); meta.UpdatedAt.After(last) {
+			last = meta.UpdatedAt
+		}
+	}
+	return last
+}
 
 // emit emits the index entries of an item, which may be nil.
 func (k *kindOf[T, M]) emit(s *State, it *item[T], out emit) {

@@ -61,6 +61,9 @@ func (k *kindOf[T, M]) testStored(t *testing.T) {
 	if s.hash == 0 || len(x.changes) != 1 || x.changes[0].Event().ID != id[string]("object") {
 		t.Errorf("hash %x, changes %v", s.hash, x.changes)
 	}
+	if !s.LastChange().Equal(epoch) {
+		t.Errorf("the last change is of %v", s.LastChange())
+	}
 	again, err := Restore(bytes.NewReader(imageOf(t, s)))
 	if err != nil {
 		t.Fatal(err)

@@ -62,25 +62,11 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 }
 
 // LastChange returns the time of the last change to any object.
-func (s *State) LastChange() time.Time {
-	c, _ := s.Cluster()
-	last := c.Meta.UpdatedAt
-	later := func(m swarmnet.Meta) {
-		if m.UpdatedAt.After(last) {
-			last = m.UpdatedAt
+func (s *State) LastChange() (last time.Time) {
+	for _, k := range kinds {
+		if at := k.lastChange(s); at.After(last) {
+			last = at
 		}
-	}
-	for v := range s.Nodes() {
-		later(v.Meta)
-	}
-	for v := range s.Networks() {
-		later(v.Meta)
-	}
-	for v := range s.Services() {
-		later(v.Meta)
-	}
-	for v := range s.Tasks() {
-		later(v.Meta)
 	}
 	return last
 }
