@@ -21,7 +21,11 @@ func parseEnum[T ~uint8](e enum, what, s string) (T, error) {
 			return T(i), nil
 		}
 	}
-	return 0, fmt.Errorf("%q is not a %s: one of %s is wanted", s, what, strings.Join(e, ", "))
+	article := "a"
+	if strings.IndexAny(what, "aeiou") == 0 {
+		article = "an"
+	}
+	return 0, fmt.Errorf("%q is not %s %s: one of %s is wanted", s, article, what, strings.Join(e, ", "))
 }
 
 var (

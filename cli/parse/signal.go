@@ -2,9 +2,8 @@ package parse
 
 import (
 	"fmt"
-	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/swarmnet/swarmnet/internal/signals"
 )
 
 // Signal returns the full name of a signal: SIGTERM for SIGTERM, TERM and 15. An empty string stays empty.
@@ -12,19 +11,11 @@ func Signal(flag, s string) (string, error) {
 	if s == "" {
 		return "", nil
 	}
-	if n, err := number(s); err == nil && n < 65 {
-		if name := unix.SignalName(unix.Signal(n)); name != "" {
-			return name, nil
-		}
+	sig, err := signals.Parse(s)
+	if err != nil {
+		return "", fmt.Errorf("--%s %w", flag, err)
 	}
-	name := strings.ToUpper(s)
-	if !strings.HasPrefix(name, "SIG") {
-		name = "SIG" + name
-	}
-	if unix.SignalNum(name) == 0 {
-		return "", fmt.Errorf("--%s %q is not a signal: a name like SIGTERM or HUP, or a number, is wanted", flag, s)
-	}
-	return name, nil
+	return signals.Name(sig), nil
 }
 
 // Tail parses --tail: a number of lines, or all, which gives 0.

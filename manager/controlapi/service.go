@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/signals"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -47,6 +48,11 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 	// A stored spec may fail these checks. Its service can still be changed.
 	if err := spec.Task.ValidateResolver(); err != nil && (old == nil || old.Task.ValidateResolver() == nil) {
 		return spec, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if name := spec.Task.StopSignal; name != "" && (old == nil || name != old.Task.StopSignal) {
+		if _, err := signals.Parse(name); err != nil {
+			return spec, status.Errorf(codes.InvalidArgument, "the stop signal %v", err)
+		}
 	}
 	if old == nil || !old.Task.HasPlaceholders() {
 		return found(spec, v.CheckPlaceholders(spec.Task))

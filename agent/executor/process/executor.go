@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/signals"
 )
 
 // Config is the configuration of an Executor.
@@ -159,7 +159,7 @@ func (e *Executor) Stop(id swarmnet.TaskID, signal string, grace time.Duration) 
 	}
 	sig, err := parseSignal(cmp.Or(signal, h.record().StopSignal))
 	if err != nil {
-		return err
+		sig = syscall.SIGTERM // older managers have stored any text, and the task must end nevertheless
 	}
 	err = h.ask(request{Op: "stop", Signal: int(sig), Grace: grace}, writeTimeout)
 	if errors.Is(err, errGone) {
@@ -227,7 +227,7 @@ func (e *Executor) Remove(ctx context.Context, id swarmnet.TaskID) error {
 	return nil
 }
 
-// CheckSignal returns an error if Stop would not accept a signal.
+// CheckSignal returns an error if s is neither empty nor a signal.
 func CheckSignal(s string) error {
 	_, err := parseSignal(s)
 	return err
@@ -237,17 +237,5 @@ func parseSignal(s string) (syscall.Signal, error) {
 	if s == "" {
 		return syscall.SIGTERM, nil
 	}
-	for _, name := range []string{s, "SIG" + s} {
-		if sig := unix.SignalNum(name); sig != 0 {
-			return sig, nil
-		}
-	}
-	var n int
-	if _, err := fmt.Sscanf(s, "SIGRTMIN+%d", &n); err == nil && n >= 0 && n <= 30 {
-		return syscall.Signal(34 + n), nil // as glibc counts
-	}
-	if _, err := fmt.Sscanf(s, "%d", &n); err == nil && n > 0 && n < 65 {
-		return syscall.Signal(n), nil
-	}
-	return 0, fmt.Errorf("%q is not a signal: a name such as SIGTERM is wanted", s)
+	return signals.Parse(s)
 }

@@ -221,6 +221,22 @@ func TestKernelStop(t *testing.T) {
 	}
 }
 
+// Older managers have stored any text as the stop signal.
+func TestKernelStopWithAnyText(t *testing.T) {
+	needNamespaces(t)
+	e := newExecutor(t, t.TempDir())
+	for signal, want := range map[string]syscall.Signal{"sigusr1": syscall.SIGUSR1, "nope": syscall.SIGTERM} {
+		id := swarmnet.TaskID(signal)
+		run(t, e, id, "sleep", "1000")
+		if err := e.Stop(id, signal, time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		if st := waitEnd(t, e, id); st.ExitCode != 128+int(want) {
+			t.Errorf("%s: %+v", signal, st)
+		}
+	}
+}
+
 // Background processes of a command end with it, even if they are detached.
 func TestKernelNoOrphans(t *testing.T) {
 	needNamespaces(t)
