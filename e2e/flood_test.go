@@ -128,7 +128,8 @@ func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
-	c.createWhoami("web", 8080, 10, "--update-monitor", "100ms", "--update-parallelism", "5")
+	c.createWhoami("web", 8080, labtest.Load(10),
+		"--update-monitor", "100ms", "--update-parallelism", strconv.Itoa(labtest.Load(5)))
 	f := c.floodAll(8080, three...)
 	for _, order := range []string{"start-first", "stop-first"} {
 		before := c.runningTasks("n1", "web")

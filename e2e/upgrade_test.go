@@ -116,6 +116,9 @@ func (r *rolling) waitLevel(want int) {
 // nodes. It uses features of the release's level, and each version takes over tasks that the other has started. At last
 // the cluster gets this version for good.
 func TestE2EUpgradeFromRelease(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
 	const releaseLevel = 3
 	release := os.Getenv("SWARMNET_RELEASE")
 	if release == "" {
@@ -174,7 +177,7 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 // does no harm.
 func TestE2EUpgrade(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make test-long runs it")
+		t.Skip("long: -short leaves it out")
 	}
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {

@@ -63,7 +63,8 @@ func TestUnitAndDeb(t *testing.T) {
 		dpkg -i /packages/new/*.deb; rm /usr/sbin/policy-rc.d; ! systemctl is-active swarmnet`)
 
 	// A purge deletes the daemon's files, and keeps the data of containers.
-	s.must("n1", "mkdir -p /var/lib/swarmnet/volumes/db; cd /var/lib/swarmnet; echo rows >volumes/db/t; touch node.json")
+	s.must("n1", `mkdir -p /var/lib/swarmnet/volumes/db; cd /var/lib/swarmnet
+		echo rows >volumes/db/t; touch node.json`)
 	check(t, s.purge("n1"))
 	s.must("n1", `cd /var/lib/swarmnet; test "$(ls -A) $(cat volumes/db/t)" = "volumes rows"; rm -r "$PWD"`)
 	s.unchanged("n1", before)

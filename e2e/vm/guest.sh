@@ -9,6 +9,6 @@ run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance)' 'Test/nftables
 run overlay-kernel VLAN
 run agent-sandbox VLAN
 # Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
-export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
+export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3 SWARMNET_RATE=40
 run e2e '^TestE2E(NoFailedRequestWhileAllTasksAreReplaced|IPVSRepaired)$'
 echo "== the end at $(cut -d' ' -f1 /proc/uptime) s"
