@@ -48,7 +48,7 @@ type JoinToken struct {
 	Secret string
 }
 
-// LimitedToken is the managers' record of a join token with an end, a number of uses, or both.
+// LimitedToken is the managers' record of a join token with an expiry, a number of uses, or both.
 type LimitedToken struct {
 	ID         string
 	Role       Role

@@ -18,7 +18,7 @@ const (
 	EncryptionLevel = 3
 	// GossipKeyLevel is the level from which gossip keys are replaced, and nodes fetch them from each other.
 	GossipKeyLevel = 3
-	// LimitedTokenLevel is the level of join tokens with an end or a number of uses.
+	// LimitedTokenLevel is the level of join tokens with an expiry or a number of uses.
 	LimitedTokenLevel = 3
 	// NamesLevel is the level from which placeholders are replaced, services may use the network host, and names
 	// must differ in more than case.

@@ -2039,6 +2039,7 @@ type EventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Send the events after this revision. 0: it is not used. Local.Events ignores it. To continue after a list, use the
 	// revision of the list. To continue after an event, use the event's revision and its value of remaining.
+	// A revision that the cluster has not reached is refused with OUT_OF_RANGE.
 	Since uint64 `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`
 	// Send the events from this time on, as far as they are still kept.
 	SinceTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`

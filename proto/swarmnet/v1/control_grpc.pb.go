@@ -91,7 +91,7 @@ type ControlClient interface {
 	GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*Cluster, error)
 	// UpdateCluster changes the settings of the cluster.
 	UpdateCluster(ctx context.Context, in *UpdateClusterRequest, opts ...grpc.CallOption) (*Cluster, error)
-	// CreateJoinToken creates a further join token with an end or a number of uses. It needs feature level 3.
+	// CreateJoinToken creates a further join token with an expiry or a number of uses. It needs feature level 3.
 	CreateJoinToken(ctx context.Context, in *CreateJoinTokenRequest, opts ...grpc.CallOption) (*CreateJoinTokenResponse, error)
 	// ListJoinTokens returns the records of the tokens from CreateJoinToken.
 	ListJoinTokens(ctx context.Context, in *ListJoinTokensRequest, opts ...grpc.CallOption) (*ListJoinTokensResponse, error)
@@ -477,7 +477,7 @@ type ControlServer interface {
 	GetCluster(context.Context, *GetClusterRequest) (*Cluster, error)
 	// UpdateCluster changes the settings of the cluster.
 	UpdateCluster(context.Context, *UpdateClusterRequest) (*Cluster, error)
-	// CreateJoinToken creates a further join token with an end or a number of uses. It needs feature level 3.
+	// CreateJoinToken creates a further join token with an expiry or a number of uses. It needs feature level 3.
 	CreateJoinToken(context.Context, *CreateJoinTokenRequest) (*CreateJoinTokenResponse, error)
 	// ListJoinTokens returns the records of the tokens from CreateJoinToken.
 	ListJoinTokens(context.Context, *ListJoinTokensRequest) (*ListJoinTokensResponse, error)

@@ -5115,7 +5115,7 @@ func (x *JoinToken) GetSecret() string {
 	return ""
 }
 
-// LimitedToken is the record of a join token with an end, a number of uses, or both. Its secret is not stored.
+// LimitedToken is the record of a join token with an expiry, a number of uses, or both. Its secret is not stored.
 type LimitedToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the record. It is no part of the token.
@@ -5432,7 +5432,7 @@ type Cluster struct {
 	GossipKeys []*GossipKey `protobuf:"bytes,5,rep,name=gossip_keys,json=gossipKeys,proto3" json:"gossip_keys,omitempty"`
 	// Time at which the newest gossip key was created. Absent: a new key is due, or the feature level is below 3.
 	GossipKeyCreated *timestamppb.Timestamp `protobuf:"bytes,22,opt,name=gossip_key_created,json=gossipKeyCreated,proto3" json:"gossip_key_created,omitempty"`
-	// Join tokens with an end or a number of uses. Only Control.ListJoinTokens returns them.
+	// Join tokens with an expiry or a number of uses. Only Control.ListJoinTokens returns them.
 	LimitedTokens []*LimitedToken `protobuf:"bytes,21,rep,name=limited_tokens,json=limitedTokens,proto3" json:"limited_tokens,omitempty"`
 	// Certificate authority.
 	Ca *CertificateAuthority `protobuf:"bytes,6,opt,name=ca,proto3" json:"ca,omitempty"`
