@@ -250,10 +250,12 @@ func Within(t *testing.T, bound time.Duration, what string, ok func() error) tim
 		if time.Since(start) > bound {
 			t.Fatalf("%s: not within %v: %v", what, bound, err)
 		}
+		// Most checks start a program. The pause grows, so that waiting tests leave the processors to the others.
+		pause := min(max(time.Since(start)/5, 50*time.Millisecond), time.Second)
 		select {
 		case <-t.Context().Done():
 			t.Fatal(context.Cause(t.Context()))
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(pause):
 		}
 	}
 }
