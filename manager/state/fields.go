@@ -110,7 +110,7 @@ func (d *fieldDiff) cluster(a, b reflect.Value) {
 // field compares the i-th field of two structs, and hides it if it is secret.
 func (d *fieldDiff) field(path string, a, b reflect.Value, i int) {
 	x, y := a.Field(i), b.Field(i)
-	switch secrecy := secretFields[structField{a.Type(), i}]; {
+	switch secrecy := secretFields()[structField{a.Type(), i}]; {
 	case secrecy == pb.Secrecy_SECRECY_UNSPECIFIED:
 		d.compare(path, x, y)
 	case secrecy == pb.Secrecy_SECRECY_VALUES:
@@ -234,7 +234,7 @@ func fieldText(v reflect.Value) string {
 		for f, e := range v.Fields() {
 			switch {
 			case e.IsZero():
-			case secretFields[structField{v.Type(), f.Index[0]}] != pb.Secrecy_SECRECY_UNSPECIFIED:
+			case secretFields()[structField{v.Type(), f.Index[0]}] != pb.Secrecy_SECRECY_UNSPECIFIED:
 				parts = append(parts, f.Name+"="+swarmnet.Hidden)
 			default:
 				parts = append(parts, f.Name+"="+fieldText(e))

@@ -3,6 +3,7 @@ package state
 import (
 	"reflect"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -15,15 +16,16 @@ type structField struct {
 	index int
 }
 
-// secretFields has the fields of stored objects whose proto field has the option secrecy.
-var secretFields = func() map[structField]pb.Secrecy {
+// secretFields has the fields of stored objects whose proto field has the option secrecy. It is computed on
+// first use, because every command and shim would otherwise load the descriptors.
+var secretFields = sync.OnceValue(func() map[structField]pb.Secrecy {
 	out := map[structField]pb.Secrecy{}
 	for _, k := range kinds {
 		t, m := k.types()
 		findSecrets(t, m, out)
 	}
 	return out
-}()
+})
 
 // findSecrets adds the secret fields in type t, which is stored as message m. Their fields have the same names, except
 // for case and underscores.
