@@ -10,8 +10,7 @@ export GOFLAGS := $(filter-out -trimpath -buildvcs=%,$(shell $(GO) env GOFLAGS))
 TEST      := $(GO) test -vet=off -ldflags=-w
 # The race detector needs a C compiler; a machine with nothing but Go runs the same tests without it.
 RACE      := $(shell command -v gcc >/dev/null 2>&1 && echo -race)
-RACEGO    := CGO_ENABLED=$(if $(RACE),1,0) $(GO)
-RACETEST  := $(RACEGO) test $(RACE) -vet=off -ldflags=-w
+RACETEST  := CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(TEST) $(RACE)
 # REPORT ends a command of tests. With STRICT=1, a skip fails unless internal/testing/report/skips.go lists it.
 CHECK      = $(GO) run ./internal/testing/report $(if $(STRICT),-strict)
 REPORT     = -json | $(CHECK)
@@ -32,7 +31,7 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
-.PHONY: precompile race-program verify apidiff proto fmt clean
+.PHONY: race-program release-program verify apidiff proto fmt clean
 all: build
 
 include deploy/release.mk
@@ -76,14 +75,15 @@ test-seeds:
 
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./manager/dispatcher
-# The helpers of tests and the simulation are not the product, and take minutes with the race detector.
 RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/testing/planted),$(UNIT))
-HELPERS  = $(shell $(GO) list ./internal/testing/...)
+# test-race takes the packages of the daemon that start goroutines. e2e-race has the command line.
+CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir={.cache,cli,testing,tools,e2e,bench} \
+  '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
 test-race:
-	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(filter-out ./internal/testing/%,$(SEEDED)) $(BUBBLES) $(REPORT)
-	$(RACETEST) $(MANY) -short -skip '^TestKernel' $(filter-out $(HELPERS),$(RACED)) $(REPORT)
+	$(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(REPORT)
+	$(RACETEST) $(MANY) -short -skip '^TestKernel' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
 test-race-full: $(BIN)/nsexec
-	$(RACETEST) -cpu 1 -short ./internal/testing/simulation $(REPORT)
+	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(RACED) $(REPORT)
 	SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) $(REPORT)
 
@@ -101,10 +101,11 @@ e2e-race: race-program
 
 # The tests of whole clusters that ask for -short: testing.Short() and sequences.Count stand in the test itself.
 LONG = $(shell awk -F'[^A-Za-z0-9]+' '/^func / { name = $$2 } name ~ /^Test/ && /testing\.Short|sequences\.Count/ { print name; name = "" }' lab/*_test.go e2e/*_test.go)
-# These take minutes, or need the first release. e2e-slow runs them, and e2e-long the others.
+# These take long, or need the first release. e2e-slow runs them, and e2e-long the others.
 SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxesLeaveNothing CreateToAnswer BlackHole \
   RandomCommands Upgrade OldPrograms PolicyAndOlderWorker ResolverAcrossVersions AdminCertOfTheFirstVersion GossipKeys \
-  EncryptionFailsClosed)
+  EncryptionFailsClosed HostFirewalls PortIsFreeAtOnce DemoIPv6 Autolock ExternalRoot EncryptAll DaemonAwayForLong \
+  GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers)
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)
 	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(filter-out $(SLOW),$(LONG))) ./lab ./e2e $(REPORT)
@@ -129,6 +130,7 @@ $(CURDIR)/.cache/%/bin/swarmnet:
 	rm -rf .cache/$* && mkdir -p .cache/$*
 	git archive $* | tar -x -C .cache/$*
 	cd .cache/$* && $(GO) build -ldflags '-s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$*' -o $@ ./cmd/swarmnet
+release-program: $(RELEASE)
 e2e-upgrade: build $(OLD) $(RELEASE)
 	$(E2E) -v -run '^TestE2EUpgrade' ./e2e
 
@@ -181,10 +183,6 @@ $(ETCD): bench/etcd/go.mod bench/etcd/go.sum
 
 $(BIN)/nsexec: internal/testing/kerneltest/nsexec/main.go
 	$(GO) build -o $@ ./internal/testing/kerneltest/nsexec
-
-# .ci/run compiles this beside the first tests, which mostly wait.
-precompile: race-program $(PACKER)
-	$(RACETEST) -exec true -run '^$$' $(filter-out $(HELPERS),$(UNIT)) >/dev/null
 
 # What a change must pass beside the tests: formatting, vet, staticcheck, the proto files' lint, compatibility and freshness.
 verify: $(TOOLS)/stamp apidiff

@@ -1,16 +1,16 @@
-# `make e2e-vm-long` runs this on the guest's kernel: the tests for which guest.sh has no time. The programs lie beside it.
+# `make e2e-vm-long` runs this on the guest's kernel: all tests of the data path, and more clusters. The programs lie beside it.
 set -e
 export SWARMNET_REQUIRE_KERNEL=all SWARMNET_TEST_WAIT=3m
 run() {
 	echo "== $1 $2 at $(cut -d' ' -f1 /proc/uptime) s"
 	"$1.test" -test.v -test.parallel 1 -test.timeout 20m -test.run "$2" -test.skip "${3:-}"
 }
-run ingress-kernel '^TestKernel' '^TestKernel(IPVS|SwitchBalancer)|Conformance/ipvs|Conformance/by_/ipvs'
+run ingress-kernel '^TestKernel'
 run overlay-kernel '^TestKernel'
 # Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 run e2e '^TestE2E(PublishedPort|NamesAndVIP|PortThatAnotherHolds|UDPClientMoves|BalancerIsTold|PolicyOnEveryWay|Limits)$'
-run e2e '^TestE2E(StartFirstAnswersThroughout|RemovedServiceIsGone|NodeDies|ExternalService)$'
+run e2e '^TestE2E(StartFirstAnswersThroughout|RemovedServiceIsGone|NodeDies|ExternalService|IPVSRepaired)$'
 run e2e '^TestE2EConnectionsToTasks$/stopping'
 run agent '^TestKernelHealing$'
 swarmnet lab demo --short --balancer ipvs

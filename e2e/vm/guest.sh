@@ -1,14 +1,15 @@
-# `make e2e-vm` runs this on the guest's kernel: the tests that need its IPVS or VLANs. The programs lie beside it.
+# `make e2e-vm` runs this on the guest's kernel: the quick tests that need its IPVS or VLANs. The programs lie beside it.
 set -e
 export SWARMNET_REQUIRE_KERNEL=all SWARMNET_TEST_WAIT=3m
 run() {
 	echo "== $1 $2 at $(cut -d' ' -f1 /proc/uptime) s"
 	"$1.test" -test.v -test.parallel 1 -test.timeout 20m -test.run "$2" -test.skip "${3:-}"
 }
-run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance)' 'Test/nftables|Test/by_/nftables'
+slow='Conformance(NoFailedRequest|Bodies|IPv6Mesh|ClientInTheSubnet|MeshKeeps)|IPVSSchedulers'
+run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance)' "$slow|Test/nftables|Test/by_/nftables"
 run overlay-kernel VLAN
 run agent-sandbox VLAN
-# Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
+# A cluster that balances with IPVS, on a machine that is slow since it is emulated.
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3 SWARMNET_RATE=40
-run e2e '^TestE2E(NoFailedRequestWhileAllTasksAreReplaced|IPVSRepaired)$'
+run e2e '^TestE2ENoFailedRequestWhileAllTasksAreReplaced$'
 echo "== the end at $(cut -d' ' -f1 /proc/uptime) s"
