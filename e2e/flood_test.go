@@ -36,10 +36,12 @@ func away() time.Duration { return time.Duration(number("SWARMNET_AWAY", 6)) * t
 
 // floodAll sends requests through the nodes, from 50 clients with persistent connections and 50 with new ones.
 // $SWARMNET_REQUESTS is the number of requests of each sort during each event (`make flood`: 50,000), $SWARMNET_RATE
-// the number in a second (0: as many as possible), and $SWARMNET_AWAY the seconds without a manager.
+// the number in a second (0: as many as possible), and $SWARMNET_AWAY the seconds without a manager. A low rate
+// needs fewer $SWARMNET_CLIENTS, because a stopping server closes idle connections, and a request may cross that.
 func (c cluster) floodAll(port int, nodes ...string) *flood {
 	c.t.Helper()
-	args := []string{"probe", "flood", "--timeout", clientTimeout, "--parallel", strconv.Itoa(labtest.Load(100)),
+	clients := number("SWARMNET_CLIENTS", labtest.Load(100))
+	args := []string{"probe", "flood", "--timeout", clientTimeout, "--parallel", strconv.Itoa(clients),
 		"--rate", strconv.Itoa(number("SWARMNET_RATE", labtest.Load(400)))}
 	for _, n := range nodes {
 		args = append(args, fmt.Sprintf("http://%s:%d", lab.Addr(n), port))
@@ -126,14 +128,24 @@ func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
 	}
-	c := up(t)
+	flags := []string{"--update-monitor", "100ms", "--update-parallelism", strconv.Itoa(labtest.Load(5))}
+	managers := 3
+	if labtest.Patience(time.Second) > time.Second {
+		// An emulated machine stalls for seconds, which breaks a quorum. And its programs may need longer to listen
+		// than the second after which a task without a health check gets connections.
+		managers = 1
+		flags = append(flags, "--health-tcp", "80", "--health-interval", "1s", "--health-start-period", "3m")
+	}
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: managers, Workers: 3 - managers}), t}
+	c.must("n1", "cluster", "update", "--node-down-after", labtest.Patience(4*time.Second).String())
 	c.must("n1", "network", "create", "-d", "overlay", "app")
-	c.createWhoami("web", 8080, labtest.Load(10),
-		"--update-monitor", "100ms", "--update-parallelism", strconv.Itoa(labtest.Load(5)))
+	c.createWhoami("web", 8080, labtest.Load(10), flags...)
 	f := c.floodAll(8080, three...)
 	for _, order := range []string{"start-first", "stop-first"} {
 		before := c.runningTasks("n1", "web")
-		f.during(order, func() { c.must("n2", "service", "update", "web", "--force", "--update-order", order) })
+		f.during(order, func() {
+			c.must(three[managers/2], "service", "update", "web", "--force", "--update-order", order)
+		})
 		after := fmt.Sprint(ids(c.runningTasks("n1", "web")))
 		for _, r := range before {
 			if strings.Contains(after, r.ID) {

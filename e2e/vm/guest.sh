@@ -10,6 +10,6 @@ run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance)' "$slow|Test/nf
 run overlay-kernel VLAN
 run agent-sandbox VLAN
 # A cluster that balances with IPVS, on a machine that is slow since it is emulated.
-export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3 SWARMNET_RATE=40
+export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3 SWARMNET_RATE=24 SWARMNET_CLIENTS=4
 run e2e '^TestE2ENoFailedRequestWhileAllTasksAreReplaced$'
 echo "== the end at $(cut -d' ' -f1 /proc/uptime) s"
