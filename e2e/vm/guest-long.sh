@@ -5,8 +5,9 @@ run() {
 	echo "== $1 $2 at $(cut -d' ' -f1 /proc/uptime) s"
 	"$1.test" -test.v -test.parallel 1 -test.timeout 20m -test.run "$2" -test.skip "${3:-}"
 }
-run ingress-kernel '^TestKernel'
-run overlay-kernel '^TestKernel'
+# The guest has no nft(8), which the tests of saved tables need.
+run ingress-kernel '^TestKernel' '^TestKernelSaved'
+run overlay-kernel '^TestKernel' '^TestKernelSaved'
 # Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 run e2e '^TestE2E(PublishedPort|NamesAndVIP|PortThatAnotherHolds|UDPClientMoves|BalancerIsTold|PolicyOnEveryWay|Limits)$'
