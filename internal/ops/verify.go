@@ -19,7 +19,7 @@ const (
 // verifier checks that the tasks that a change has started keep running.
 type verifier struct {
 	period time.Duration
-	since  uint64 // revision of the change
+	since  uint64 // version of the spec that the change has made
 	failed int
 }
 
@@ -65,7 +65,7 @@ func (c Client) verify(ctx context.Context, v *verifier, s swarmnet.Service, w W
 func (v *verifier) newTasks(s swarmnet.Service, tasks []swarmnet.Task) (map[swarmnet.TaskID]bool, time.Duration) {
 	ids, left := map[swarmnet.TaskID]bool{}, time.Duration(0)
 	for _, t := range tasks {
-		if t.Meta.Created >= v.since && t.Desired <= swarmnet.DesireRunning {
+		if t.SpecVersion >= v.since && t.Desired <= swarmnet.DesireRunning {
 			ids[t.ID] = true
 			left = max(left, v.period-max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt)))
 		}
@@ -76,7 +76,7 @@ func (v *verifier) newTasks(s swarmnet.Service, tasks []swarmnet.Task) (map[swar
 // startedAndFailed reports whether the change has started a task that then failed. An older failure says nothing about
 // the change, because the managers may be about to remove or replace that task.
 func (v *verifier) startedAndFailed(t swarmnet.Task) bool {
-	return t.Meta.Created >= v.since &&
+	return t.SpecVersion >= v.since &&
 		(t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected)
 }
 

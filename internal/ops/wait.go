@@ -31,7 +31,7 @@ type Waiting struct {
 // WaitForService returns when a service has converged: see ServiceStatus. changed is the service as the caller left it.
 // It returns an error if that change was paused or rolled back, or if a node reports that it cannot serve the service.
 func (c Client) WaitForService(ctx context.Context, changed *pb.Service, w Waiting) error {
-	v := &verifier{period: w.Verify, since: changed.GetMeta().GetUpdated()}
+	v := &verifier{period: w.Verify, since: changed.GetSpecVersion()}
 	hope := patience{best: -1, told: map[string]bool{}}
 	tick := time.NewTicker(pollPeriod)
 	defer tick.Stop()
