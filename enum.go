@@ -46,6 +46,8 @@ var (
 	sandboxStateNames  = enum{"created", "running", "restarting", "exited"}
 	mountTypeNames     = enum{"tmpfs", "bind", "volume"}
 	pullPolicyNames    = enum{"missing", "always", "never"}
+	nodeLossNames      = enum{"", "replace", "wait", "fence"}
+	stoppingNames      = enum{"", "daemon", "host"}
 	healthStateNames   = enum{"none", "starting", "healthy", "unhealthy"}
 )
 
@@ -67,6 +69,14 @@ func (v SandboxState) String() string     { return sandboxStateNames.name(int(v)
 func (v MountType) String() string        { return mountTypeNames.name(int(v)) }
 func (v PullPolicy) String() string       { return pullPolicyNames.name(int(v)) }
 func (v HealthState) String() string      { return healthStateNames.name(int(v)) }
+func (v NodeLossAction) String() string   { return nodeLossNames.name(int(v)) }
+func (v Stopping) String() string         { return stoppingNames.name(int(v)) }
+
+// ParseNodeLossAction accepts the names of all actions but NodeLossDefault.
+func ParseNodeLossAction(s string) (NodeLossAction, error) {
+	a, err := parseEnum[NodeLossAction](nodeLossNames[1:], "reaction to a lost node", s)
+	return a + 1, err
+}
 
 func ParsePullPolicy(s string) (PullPolicy, error) {
 	return parseEnum[PullPolicy](pullPolicyNames, "pull policy", s)

@@ -29,6 +29,9 @@ const (
 	RootRotationLevel = 3
 	// SealedLevel is the level from which a node encrypts the assignments on its disk.
 	SealedLevel = 3
+
+	// SlotLevel is the level from which slots stay with their data, and tasks outlast the absence of their node.
+	SlotLevel = 4
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

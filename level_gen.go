@@ -48,5 +48,11 @@ func (t *Task) fieldLevel() (level uint32) {
 	if t.Spec.Container != nil {
 		level = max(level, 3)
 	}
+	if isSet(t.Spec.NodeLoss.Action) {
+		level = max(level, 4)
+	}
+	if isSet(t.Spec.NodeLoss.FenceAfter) {
+		level = max(level, 4)
+	}
 	return level
 }

@@ -31,7 +31,22 @@ const (
 	NodeUnknown      NodeState = iota // no session yet
 	NodeReady                         // has a session with a manager
 	NodeDisconnected                  // lost its session, within the grace period
-	NodeDown                          // lost its session and the grace period is over: its tasks are replaced
+	NodeDown                          // lost its session and the grace period is over: its tasks may be replaced
+)
+
+// Stopping is what a node has announced to stop.
+type Stopping uint8
+
+const (
+	StopsNothing Stopping = iota
+	StopsDaemon           // its tasks run on
+	StopsHost             // its tasks must stop
+)
+
+// These are the times for which the managers wait for a node: see NodeStatus.Awaited.
+const (
+	DaemonStopWait = time.Minute     // after its daemon was stopped in order
+	MassLossWait   = 3 * time.Minute // after most nodes were lost at once, and after a restore
 )
 
 // NodeSpec has the user's settings of a node.
@@ -99,6 +114,10 @@ type NodeStatus struct {
 	Since   time.Time // of State
 	// Manager is the manager with the node's session. If that manager is lost, so is the session.
 	Manager NodeID
+	// Awaited, if not zero, is the time before which a disconnected node is not marked as down.
+	Awaited time.Time `json:",omitzero"`
+	// Stopping holds until the next start of the node's agent.
+	Stopping Stopping `json:",omitzero"`
 }
 
 // Node is a host that runs the daemon.

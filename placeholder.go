@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// The hostname, the environment and the labels of a service's tasks may contain placeholders, written like those of
-// Docker. They are not Go templates: all other text stays as it is, so that a variable can hold a program's own
-// template.
+// The hostname, the environment, the labels and the sources of mounts of a service's tasks may contain placeholders,
+// written like those of Docker. They are not Go templates: all other text stays as it is, so that a variable can hold a
+// program's own template.
 const placeholders = "{{.Service.ID}}, {{.Service.Name}}, {{.Task.ID}}, {{.Task.Name}}, {{.Task.Slot}}, " +
 	"{{.Node.ID}}, {{.Node.Hostname}}, {{.Node.Platform.OS}} and {{.Node.Platform.Architecture}}"
 
@@ -58,15 +58,33 @@ func (t Task) expand(text string, on Node) string {
 	return out.String()
 }
 
-// HasPlaceholders reports whether the hostname, the environment or a label contains a placeholder.
+func hasPlaceholder(text string) bool { return Task{}.expand(text, Node{}) != text }
+
+// HasPlaceholder reports whether the source contains a placeholder.
+func (m Mount) HasPlaceholder() bool { return hasPlaceholder(m.Source) }
+
+// HasPlaceholders reports whether any setting contains a placeholder.
 func (t TaskSpec) HasPlaceholders() bool {
-	has := func(text string) bool { return Task{}.expand(text, Node{}) != text }
 	for _, value := range t.Labels {
-		if has(value) {
+		if hasPlaceholder(value) {
 			return true
 		}
 	}
-	return has(t.Hostname) || slices.ContainsFunc(t.Env, has)
+	return hasPlaceholder(t.Hostname) || slices.ContainsFunc(t.Env, hasPlaceholder) ||
+		slices.ContainsFunc(t.Mounts, Mount.HasPlaceholder)
+}
+
+// mountsOn returns the task's mounts with the placeholders replaced. A node describes itself, so its values are
+// restricted to the characters of a name.
+func (t Task) mountsOn(n Node) []Mount {
+	for _, text := range []*string{&n.Description.Hostname, &n.Description.OS, &n.Description.Arch} {
+		*text = FitHostname(*text)
+	}
+	out := slices.Clone(t.Spec.Mounts)
+	for i, m := range out {
+		out[i].Source = t.expand(m.Source, n)
+	}
+	return out
 }
 
 // HostnameOn returns the hostname of the task's spec, with the placeholders replaced for its node.
@@ -79,6 +97,7 @@ func (t Task) SpecOn(n Node) TaskSpec {
 		return s
 	}
 	s.Hostname, s.Env, s.Labels = t.HostnameOn(n), slices.Clone(s.Env), maps.Clone(s.Labels)
+	s.Mounts = t.mountsOn(n)
 	for i, e := range s.Env {
 		s.Env[i] = t.expand(e, n)
 	}
@@ -100,12 +119,14 @@ func FitHostname(s string) string {
 	return strings.Trim(s[:min(len(s), 63)], "-_.")
 }
 
-// sampleHostname returns the hostname that a task of the service could get, before FitHostname.
-func (s ServiceSpec) sampleHostname() string {
+// sampleTask returns the spec with a hostname and mounts that a task could get, before FitHostname.
+func (s ServiceSpec) sampleTask() TaskSpec {
 	id := DeriveID("sample")
-	t := Task{ID: TaskID(id), Service: ServiceID(id), ServiceName: s.Name, Node: NodeID(id)}
+	t := Task{ID: TaskID(id), Service: ServiceID(id), ServiceName: s.Name, Node: NodeID(id), Spec: s.Task}
 	if s.Mode.HasSlots() {
 		t.Slot = max(1, s.Replicas)
 	}
-	return t.expand(s.Task.Hostname, Node{Description: NodeDescription{Hostname: "node", OS: "linux", Arch: "amd64"}})
+	n := Node{Description: NodeDescription{Hostname: "node", OS: "linux", Arch: "amd64"}}
+	t.Spec.Hostname, t.Spec.Mounts = t.expand(s.Task.Hostname, n), t.mountsOn(n)
+	return t.Spec
 }

@@ -134,6 +134,8 @@ type ServiceSpec struct {
 	// AllowFrom is the service's policy. If it is not empty, the tasks accept only these sources and each other. See
 	// ParseSource.
 	AllowFrom []string
+	// KeepAddresses gives each task the addresses of the task before it in its slot. It is only for Replicated.
+	KeepAddresses bool
 }
 
 // DefaultServiceSpec returns the default settings of a service.
@@ -174,6 +176,11 @@ type UpdateStatus struct {
 	Message   string
 }
 
+// Settled reports whether no rollout is under way or paused.
+func (u UpdateStatus) Settled() bool {
+	return u.State == UpdateNone || u.State == UpdateCompleted || u.State == UpdateRolledBack
+}
+
 // ServiceStatus is the progress of a service towards its current spec. It is computed and not stored.
 type ServiceStatus struct {
 	// Converged is set if exactly the desired number of tasks run, all with the current spec, and all connected nodes
@@ -204,7 +211,7 @@ type Service struct {
 	ID       ServiceID
 	Meta     Meta
 	Spec     ServiceSpec
-	Previous *ServiceSpec // the previous spec, for rollback
+	Previous *ServiceSpec // the spec that a rollback returns to
 	// SpecVersion counts the changes of Spec. Each task has the version from which it was created.
 	SpecVersion uint64
 	VIPs        []VIP      // allocated

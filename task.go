@@ -23,7 +23,7 @@ const (
 	TaskShutdown                   // was stopped
 	TaskFailed                     // ended by itself with another exit status, or could not start
 	TaskRejected                   // its node cannot run it
-	TaskOrphaned                   // its node was declared down
+	TaskOrphaned                   // given up while its node was away
 )
 
 // Terminal reports whether a task in this state never runs again.
@@ -110,6 +110,9 @@ type Placement struct {
 	Spread []string
 }
 
+// NodeRestarted is the TaskStatus.Err of a task that has ended together with its host.
+const NodeRestarted = "node restarted"
+
 // TaskStatus is the observed status of a task.
 type TaskStatus struct {
 	State    TaskState
@@ -149,6 +152,8 @@ type Task struct {
 	// Member is the external service that a sandbox outside services has joined. It applies to the networks that both
 	// are on.
 	Member ServiceID
+	// Displaced is set if a rebalance replaces the task, to get its successor onto another node.
+	Displaced bool
 }
 
 // Standalone reports whether the task represents a sandbox that a user runs on its node, with endpoints on the

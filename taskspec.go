@@ -38,6 +38,7 @@ type TaskSpec struct {
 	OOMScoreAdj     int // from -1000 to 1000; if the node runs out of memory, a high score is killed first
 	// Container is nil if Command runs on the files of the node.
 	Container *Container
+	NodeLoss  NodeLossPolicy // only for tasks of services
 }
 
 // Validate checks the spec without knowledge of other objects.
@@ -80,7 +81,8 @@ func (t TaskSpec) Validate() error {
 	case t.Restart.Delay < 0 || t.Restart.Window < 0 || t.StopGracePeriod < 0:
 		return errors.New("the times of a task cannot be negative")
 	}
-	if err := cmp.Or(t.Placement.validateSpread(), t.validateConfinement(), t.validateContainer()); err != nil {
+	err := cmp.Or(t.Placement.validateSpread(), t.validateConfinement(), t.validateContainer(), t.NodeLoss.validate())
+	if err != nil {
 		return err
 	}
 	if t.Health != nil {

@@ -53,6 +53,9 @@ func (s SandboxSpec) Validate() error {
 	if s.AutoRemove && s.Task.Restart.Condition != RestartNone {
 		return errors.New("a sandbox that is removed when its command ends cannot have a restart policy as well: choose one of them")
 	}
+	if s.Task.NodeLoss != (NodeLossPolicy{}) {
+		return errors.New("a sandbox never leaves its node, so it takes no setting for the node's loss")
+	}
 	return s.Task.Validate()
 }
 

@@ -56,11 +56,14 @@ func (s ServiceSpec) Validate() error {
 	if err := s.Rollback.validate(); err != nil {
 		return err
 	}
+	if s.KeepAddresses && (!s.Mode.HasSlots() || len(s.Networks) == 0 || OnHost(s.Networks)) {
+		return errors.New("only a replicated service on an overlay network can keep its addresses")
+	}
 	if OnHost(s.Networks) && s.Task.hasNetSysctl() {
 		return errors.New("a net.* sysctl of a service on network host would change its hosts: leave it out, or choose another network")
 	}
-	sample := s.Task
-	if sample.Hostname = s.sampleHostname(); strings.Contains(sample.Hostname, "{{") {
+	sample := s.sampleTask()
+	if strings.Contains(sample.Hostname, "{{") {
 		return fmt.Errorf("host name %q has an unknown placeholder: there are %s", s.Task.Hostname, placeholders)
 	}
 	return sample.Validate()

@@ -158,7 +158,7 @@ func decideAbsent(in Input) Output {
 	case in.Desired >= swarmnet.DesireDraining:
 		return released(swarmnet.TaskShutdown, "stopped", "")
 	case in.Told >= swarmnet.TaskRunning:
-		out := released(swarmnet.TaskFailed, "gone", "node restarted")
+		out := released(swarmnet.TaskFailed, "gone", swarmnet.NodeRestarted)
 		out.Row = over(in)
 		return out
 	case in.Starts >= maxStarts:

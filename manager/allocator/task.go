@@ -3,6 +3,7 @@ package allocator
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
@@ -39,6 +40,10 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 	if swarmnet.OnHost(t.Networks) {
 		return nil, ""
 	}
+	if v.Spec.KeepAddresses && p.d.View().AddressesTaken(t) {
+		return nil, swarmnet.AwaitsAddresses
+	}
+	slot, _ := p.d.View().Slot(t.Service, t.Slot)
 	attached := t.Networks
 	if p.d.View().NeedsIngressEndpoint(v.Spec) {
 		ingress, ok := p.d.View().IngressNetwork()
@@ -64,7 +69,10 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 	route := defaultRoute(networks)
 	out := make([]swarmnet.Endpoint, 0, len(attached))
 	for i, a := range attached {
-		addrs, ok := p.addrs(networks[i])
+		addrs, ok := held(slot, a.Network)
+		if !ok {
+			addrs, ok = p.addrs(networks[i])
+		}
 		if !ok {
 			return nil, fmt.Sprintf("network %s has no free address: remove tasks or use a larger subnet", networks[i].Spec.Name)
 		}
@@ -76,6 +84,16 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 		})
 	}
 	return out, ""
+}
+
+// held returns the addresses that a slot holds on a network.
+func held(slot swarmnet.Slot, network swarmnet.NetworkID) (addrs []netip.Prefix, ok bool) {
+	for _, a := range slot.Addrs {
+		if a.Network == network {
+			addrs = append(addrs, a.Addr)
+		}
+	}
+	return addrs, len(addrs) > 0
 }
 
 // defaultRoute returns the network for a task's default route: the first by name that has a gateway.

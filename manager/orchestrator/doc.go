@@ -3,7 +3,8 @@
 // it needs is in the state, including its timers.
 //
 // Each slot of a service, or each node for a global service, has at most one current task. This is a task that should
-// run, or that has ended without a successor. During a start-first update there may be two.
+// run, or that has ended without a successor. There may be two during a start-first update, and while
+// the node of the older one is down (see lost.go).
 //
 // A task that is replaced is first removed from all load balancers. It is told to stop when every node has acknowledged
 // that (see end). Its successor is prepared at once, and runs when the old task has ended.

@@ -28,6 +28,36 @@ func (r *rollout) take() bool {
 	return true
 }
 
+// spend counts a slot that gets a new task without the consent of the rollout.
+func (r *rollout) spend() { r.budget-- }
+
+// down reports whether a slot should have a running task, but has none on a connected node.
+func (s *service) down(sl *slot) bool {
+	return !slices.ContainsFunc(sl.tasks, func(t swarmnet.Task) bool {
+		if t.Desired > swarmnet.DesireRunning || t.Status.State != swarmnet.TaskRunning {
+			return t.Desired <= swarmnet.DesireRunning && t.Status.State == swarmnet.TaskComplete
+		}
+		n, _ := s.d.View().Node(t.Node)
+		return n.Status.State == swarmnet.NodeReady
+	})
+}
+
+// downFirst returns the slots in the order of a rollout. Replacing a slot that is down harms nobody.
+func (s *service) downFirst(slots []*slot) []*slot {
+	if !s.updating() {
+		return slots
+	}
+	var down, up []*slot
+	for _, sl := range slots {
+		if s.down(sl) {
+			down = append(down, sl)
+		} else {
+			up = append(up, sl)
+		}
+	}
+	return append(down, up...)
+}
+
 func (s *service) updating() bool {
 	return s.Update.State == swarmnet.UpdateRunning || s.Update.State == swarmnet.UpdateRollingBack
 }
@@ -43,8 +73,8 @@ func (s *service) updateConfig() swarmnet.UpdateConfig {
 func (s *service) rollout(slots []*slot) *rollout {
 	cfg := s.updateConfig()
 	r := &rollout{order: cfg.Order, slots: len(slots)}
-	if len(state.HostPorts(s.Ports)) > 0 {
-		r.order = swarmnet.StopFirst // one node cannot publish the ports of both tasks at the same time
+	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepAddresses {
+		r.order = swarmnet.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
 	if s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused || s.Allocated != s.SpecVersion {
 		r.stale = true
@@ -77,13 +107,11 @@ func (s *service) rollout(slots []*slot) *rollout {
 }
 
 // progress examines one slot. failed reports whether a task of the rollout has failed in it. pending reports whether
-// the newest task still counts against the parallelism, because it does not run yet or has run for less than the delay.
+// the slot counts against the parallelism, because its new task is down or has run for less than the delay.
 func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (failed, pending bool) {
 	for _, t := range sl.tasks {
-		if t.SpecVersion != s.SpecVersion {
-			continue
-		}
-		if st := t.Status.State; st == swarmnet.TaskFailed || st == swarmnet.TaskRejected {
+		st := t.Status.State
+		if (st == swarmnet.TaskFailed || st == swarmnet.TaskRejected) && s.rolled(t) && !endedWithNode(t) {
 			failed, r.last = true, t.Name()
 		}
 	}
@@ -99,8 +127,10 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 	if !s.upToDate(t) {
 		return failed, false
 	}
-	rolled := !t.Meta.CreatedAt.Before(s.Update.Started) && t.SpecVersion == s.SpecVersion
+	rolled := s.rolled(t)
 	switch {
+	case s.down(sl):
+		pending, r.busy = true, true
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
 		pending = rolled && (!s.serves(t) || !s.reached(t.Meta.UpdatedAt.Add(cfg.Delay)))
 		r.busy = r.busy || rolled && !s.reached(t.Meta.UpdatedAt.Add(cfg.Monitor))
@@ -110,6 +140,11 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 		r.busy = true
 	}
 	return failed, pending
+}
+
+// rolled reports whether the rollout has made a task. The spec may have changed since in ways that replace no task.
+func (s *service) rolled(t swarmnet.Task) bool {
+	return s.upToDate(t) && (t.SpecVersion == s.SpecVersion || t.Meta.CreatedAt.After(s.Update.Started))
 }
 
 func (s *service) tooManyFailed(r *rollout, cfg swarmnet.UpdateConfig) bool {
@@ -124,12 +159,19 @@ func (s *service) finish(r *rollout) {
 	cfg := s.updateConfig()
 	back := s.Update.State == swarmnet.UpdateRollingBack
 	status := s.Update
+	refused := ""
+	if s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !back && s.Previous != nil &&
+		s.Update.Message != state.Rebalancing {
+		message := fmt.Sprintf("rolled back: task %s of the update failed", r.last)
+		result := s.d.Do(state.RollbackService{ID: s.ID, Message: message})
+		if result.Err == nil {
+			return
+		}
+		refused = ", and it cannot be rolled back: " + result.Err.Message
+	}
 	switch {
-	case s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !back && s.Previous != nil:
-		s.d.Do(state.RollbackService{ID: s.ID, Message: fmt.Sprintf("rolled back: task %s of the update failed", r.last)})
-		return
 	case s.tooManyFailed(r, cfg) && cfg.FailureAction != swarmnet.FailureContinue:
-		status.State, status.Message = swarmnet.UpdatePaused, fmt.Sprintf("update paused: task %s failed", r.last)
+		status.State, status.Message = swarmnet.UpdatePaused, "update paused: task "+r.last+" failed"+refused
 		if back {
 			status.State, status.Message = swarmnet.UpdateRollbackPaused, fmt.Sprintf("rollback paused: task %s failed", r.last)
 		}

@@ -59,8 +59,11 @@ func (p *planner) service(id swarmnet.ServiceID) {
 	} else {
 		slots = s.scale(all)
 	}
-	s.roll = s.rollout(slots)
 	for _, sl := range slots {
+		s.giveUpLost(sl, false)
+	}
+	s.roll = s.rollout(slots)
+	for _, sl := range s.downFirst(slots) {
 		if !sl.frozen {
 			s.reconcile(sl)
 		}
@@ -108,6 +111,7 @@ func (s *service) remove(slots []*slot) {
 
 // clear stops and removes all tasks of a slot. It reports whether some are still running.
 func (s *service) clear(sl *slot) (left bool) {
+	s.giveUpLost(sl, true)
 	for _, t := range sl.tasks {
 		if t.Desired < swarmnet.DesireRemove {
 			s.end(t, swarmnet.DesireRemove)
@@ -133,40 +137,59 @@ func (s *service) scale(slots []*slot) []*slot {
 	}
 	gone := s.surplus(live, len(live)-int(s.Spec.Replicas))
 	live = slices.DeleteFunc(live, func(sl *slot) bool { return gone[sl] })
-	for number := uint32(1); len(live) < int(s.Spec.Replicas); number++ {
-		sl := taken[number]
-		if sl == nil {
-			sl = &slot{number: number}
-		} else if sl.hasCurrent() && !gone[sl] {
-			continue
-		}
-		delete(taken, number)
-		live = append(live, sl)
-	}
-	keep := map[*slot]bool{}
+	keep := map[uint32]bool{}
 	for _, sl := range live {
-		keep[sl] = true
+		keep[sl.number] = true
+	}
+	add := func(number uint32) {
+		if !keep[number] && len(live) < int(s.Spec.Replicas) {
+			keep[number], live = true, append(live, cmp.Or(taken[number], &slot{number: number}))
+		}
+	}
+	if len(live) < int(s.Spec.Replicas) {
+		for _, number := range s.recorded() {
+			add(number)
+		}
+	}
+	for number := uint32(1); len(live) < int(s.Spec.Replicas); number++ {
+		add(number)
 	}
 	for _, sl := range slots {
-		if !keep[sl] {
+		if !keep[sl.number] {
 			s.clear(sl)
 		}
 	}
 	return live
 }
 
+// recorded returns the numbers of the slots that have had data or addresses, in ascending order.
+func (s *service) recorded() (numbers []uint32) {
+	for sl := range s.d.View().Slots(s.ID) {
+		numbers = append(numbers, sl.Number)
+	}
+	slices.Sort(numbers)
+	return numbers
+}
+
 // surplus selects the slots to remove. Slots without a running task go first, then those in zones and on nodes with
-// many tasks of the service, then those with the highest numbers.
+// many tasks of the service, then those with the highest numbers. If the slots differ in their data or addresses, only
+// the number counts, so that users know which go.
 func (s *service) surplus(live []*slot, n int) map[*slot]bool {
 	gone := map[*slot]bool{}
 	if n <= 0 {
+		return gone
+	}
+	if s.Spec.Task.Pinned() || s.Spec.KeepAddresses {
+		for _, sl := range live[len(live)-n:] {
+			gone[sl] = true
+		}
 		return gone
 	}
 	running := map[*slot]swarmnet.NodeID{}
 	load := scheduler.NewLoad(s.Spec.Task.Placement, slices.Collect(s.d.View().Nodes()))
 	for _, sl := range live {
 		for _, t := range sl.current() {
-			if t.Status.State == swarmnet.TaskRunning {
+			if t.Status.State == swarmnet.TaskRunning && !s.lost(t) {
 				running[sl] = t.Node
 			}
 		}
@@ -210,15 +233,15 @@ func (s *service) followNodes(slots []*slot) []*slot {
 	for n := range s.d.View().Nodes() {
 		sl := byNode[n.ID]
 		has := sl != nil && sl.hasCurrent()
-		may := n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
-		keep := n.Spec.Availability != swarmnet.AvailabilityDrain && n.Status.State != swarmnet.NodeDown
+		keep := !empties(n)
+		may := keep && n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
 		for _, c := range constraints {
 			if !c.Match(n) {
 				may, keep = false, false
 			}
 		}
 		if n.Status.State == swarmnet.NodeDown && n.Spec.Availability != swarmnet.AvailabilityDrain {
-			delete(byNode, n.ID) // the old task remains as history; a new one is created when the node is back
+			delete(byNode, n.ID) // its task stays, and is replaced only if the node returns without it
 			continue
 		}
 		if !(may || has && keep) {
@@ -246,8 +269,10 @@ func (s *service) create(sl *slot, desired swarmnet.DesiredState, notBefore time
 	t := swarmnet.Task{
 		ID:      swarmnet.TaskID(swarmnet.DeriveID("task", string(s.ID), strconv.Itoa(int(sl.number)), string(sl.node), rev)),
 		Service: s.ID, ServiceName: s.Spec.Name, Slot: sl.number, Node: sl.node,
-		Spec: s.Spec.Task, SpecVersion: s.SpecVersion, Networks: s.Spec.Networks, Ports: s.Ports,
-		Desired: desired, NotBefore: notBefore,
+		SpecVersion: s.SpecVersion, Ports: s.Ports, Desired: desired, NotBefore: notBefore,
+	}
+	if s.d.View().Level() < swarmnet.SlotLevel {
+		t.Spec, t.Networks = s.Spec.Task, s.Spec.Networks
 	}
 	s.d.Do(state.CreateTask{Task: t})
 }

@@ -11,22 +11,34 @@ import (
 
 // reconcile compares the tasks of one slot with the current spec, and plans the changes.
 func (s *service) reconcile(sl *slot) {
-	var best *swarmnet.Task // the newest current task that matches the current spec
+	var best *swarmnet.Task // the current task that matches the current spec
 	var olds []swarmnet.Task
 	for _, t := range sl.current() {
-		if !s.upToDate(t) {
+		switch {
+		case s.replaceable(t):
+		case !s.upToDate(t):
 			olds = append(olds, t)
-			continue
+		case best == nil:
+			best = &t
+		default:
+			keep, ok := s.choose(*best, t)
+			switch {
+			case !ok:
+				return
+			case keep.ID == t.ID:
+				s.stop(*best)
+			case t.Status.State < swarmnet.TaskAssigned:
+				s.end(t, swarmnet.DesireRemove)
+			default:
+				s.stop(t)
+			}
+			best = &keep
 		}
-		if best != nil {
-			olds = append(olds, *best)
-		}
-		best = &t
 	}
 	switch {
 	case best != nil:
 		s.maintain(sl, *best)
-		if len(olds) > 0 && (s.roll.order == swarmnet.StopFirst || s.upToDate(olds[0]) || s.serves(*best)) {
+		if len(olds) > 0 && (s.roll.order == swarmnet.StopFirst || s.serves(*best)) {
 			for _, t := range olds {
 				s.stop(t)
 			}
@@ -34,6 +46,7 @@ func (s *service) reconcile(sl *slot) {
 	case len(olds) > 0:
 		s.replaceOld(sl, olds)
 	default:
+		s.roll.spend()
 		s.create(sl, s.first(sl), time.Time{})
 	}
 }
@@ -50,7 +63,16 @@ func (s *service) first(sl *slot) swarmnet.DesiredState {
 // that must stop do so.
 func (s *service) blocks(t swarmnet.Task) bool {
 	t, ok := s.d.View().Task(t.ID) // the current plan may have ended it
-	return ok && !t.Status.State.Terminal() && (s.roll.order == swarmnet.StopFirst || t.Desired > swarmnet.DesireRunning)
+	switch {
+	case !ok:
+		return false
+	case t.Status.State == swarmnet.TaskOrphaned && t.Spec.OnNodeLoss() == swarmnet.NodeLossFence:
+		_, member := s.d.View().Node(t.Node) // the removal of a node gives its tasks up at once
+		return !member && !s.fenced(t, t.Status.At)
+	case s.lost(t):
+		return t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace
+	}
+	return !t.Status.State.Terminal() && (s.roll.order == swarmnet.StopFirst || t.Desired > swarmnet.DesireRunning)
 }
 
 // maintain handles a task that matches the current spec: it replaces the task after its end or if its node is drained,
@@ -85,7 +107,12 @@ func (s *service) replaceTask(sl *slot, t swarmnet.Task, notBefore time.Time) {
 
 func (s *service) drained(t swarmnet.Task) bool {
 	n, ok := s.d.View().Node(t.Node)
-	return ok && t.Slot != 0 && n.Spec.Availability == swarmnet.AvailabilityDrain
+	return ok && t.Slot != 0 && empties(n)
+}
+
+// empties reports whether the tasks of a node must stop.
+func empties(n swarmnet.Node) bool {
+	return n.Spec.Availability == swarmnet.AvailabilityDrain || n.Status.Stopping == swarmnet.StopsHost
 }
 
 // restart reports whether a task that has ended gets a successor, and from which time on.
@@ -95,7 +122,7 @@ func (s *service) restart(sl *slot, t swarmnet.Task) (time.Time, bool) {
 	case policy.Condition == swarmnet.RestartNone,
 		policy.Condition == swarmnet.RestartOnFailure && t.Status.State == swarmnet.TaskComplete:
 		return time.Time{}, false
-	case t.Status.State == swarmnet.TaskOrphaned:
+	case endedWithNode(t):
 		return time.Time{}, true // the task itself did not fail
 	}
 	if policy.MaxAttempts > 0 {
@@ -104,7 +131,7 @@ func (s *service) restart(sl *slot, t swarmnet.Task) (time.Time, bool) {
 			switch st := o.Status.State; {
 			case o.SpecVersion != t.SpecVersion || !st.Terminal():
 				continue
-			case st == swarmnet.TaskOrphaned || st == swarmnet.TaskShutdown:
+			case endedWithNode(o) || st == swarmnet.TaskShutdown:
 				continue // it did not end by itself
 			}
 			if policy.Window == 0 || o.Meta.UpdatedAt.Add(policy.Window).After(s.now) {
@@ -118,6 +145,10 @@ func (s *service) restart(sl *slot, t swarmnet.Task) (time.Time, bool) {
 	return t.Meta.UpdatedAt.Add(policy.Delay), true
 }
 
+func endedWithNode(t swarmnet.Task) bool {
+	return t.Status.State == swarmnet.TaskOrphaned || t.Status.Err == swarmnet.NodeRestarted
+}
+
 // replaceOld handles a slot in which all tasks have an older spec. If the last task has ended and must be restarted,
 // its successor gets the new spec. A running task is replaced when the rollout reaches the slot.
 func (s *service) replaceOld(sl *slot, olds []swarmnet.Task) {
@@ -129,13 +160,14 @@ func (s *service) replaceOld(sl *slot, olds []swarmnet.Task) {
 	}
 	switch {
 	case must:
+		s.roll.spend()
 		for _, t := range olds[:len(olds)-1] {
 			s.stop(t)
 		}
 		s.replaceTask(sl, last, at)
 	case !s.roll.take():
 		s.maintain(sl, last)
-	case s.roll.order == swarmnet.StartFirst && last.Status.State == swarmnet.TaskRunning:
+	case s.roll.order == swarmnet.StartFirst && last.Status.State == swarmnet.TaskRunning && !s.lost(last):
 		s.create(sl, swarmnet.DesireRunning, time.Time{})
 	default:
 		for _, t := range olds {
@@ -155,8 +187,8 @@ type upToDateKey struct {
 // upToDate reports whether a task matches the current spec. This is also the case if it was created from an older spec
 // that leads to the same tasks.
 func (s *service) upToDate(t swarmnet.Task) bool {
-	if t.SpecVersion == s.SpecVersion {
-		return true
+	if t.Displaced || t.SpecVersion == s.SpecVersion {
+		return !t.Displaced
 	}
 	k := upToDateKey{t.SpecVersion, t.Status.State >= swarmnet.TaskPending && !t.Status.State.Terminal()}
 	clean, ok := s.upToDateCache[k]

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // maxProblems limits the problems in a status, because a service may have many thousand tasks.
@@ -16,6 +17,7 @@ type convergence struct {
 	swarmnet.Service
 	tasks []swarmnet.Task
 	names map[swarmnet.NodeID]string
+	down  map[swarmnet.NodeID]bool
 	out   swarmnet.ServiceStatus
 }
 
@@ -23,8 +25,9 @@ type convergence struct {
 // and nodes all nodes of the cluster.
 func Status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) swarmnet.ServiceStatus {
 	c := &convergence{Service: s, tasks: tasks, names: map[swarmnet.NodeID]string{}}
+	c.down = map[swarmnet.NodeID]bool{}
 	for _, n := range nodes {
-		c.names[n.ID] = n.Name()
+		c.names[n.ID], c.down[n.ID] = n.Name(), n.Status.State == swarmnet.NodeDown
 	}
 	done := c.countTasks()
 	serving := done && c.out.Running > 0 // without a running task, no node has to answer
@@ -38,7 +41,7 @@ func (c *convergence) countTasks() (done bool) {
 	updating := c.Update.State == swarmnet.UpdateRunning || c.Update.State == swarmnet.UpdateRollingBack
 	desired := map[swarmnet.NodeID]bool{} // nodes with a task of a global service
 	for _, t := range c.tasks {
-		if t.Desired > swarmnet.DesireRunning {
+		if t.Desired > swarmnet.DesireRunning || c.down[t.Node] && !t.Standalone() {
 			continue
 		}
 		desired[t.Node] = true
@@ -46,7 +49,7 @@ func (c *convergence) countTasks() (done bool) {
 			continue
 		}
 		c.out.Running++
-		if t.SpecVersion == c.SpecVersion || !updating { // a change of the spec that needs no update keeps the old tasks
+		if !updating || c.updated(t) { // a change of the spec that needs no update keeps the old tasks
 			c.out.Updated++
 		}
 	}
@@ -72,6 +75,14 @@ func (c *convergence) countTasks() (done bool) {
 	return allocated && !updating && c.out.Running == c.out.Desired && c.out.Updated == c.out.Desired
 }
 
+// updated reports whether the rollout no longer replaces a task.
+func (c *convergence) updated(t swarmnet.Task) bool {
+	if c.Update.Message == state.Rebalancing {
+		return !t.Displaced
+	}
+	return t.SpecVersion == c.SpecVersion || t.Meta.CreatedAt.After(c.Update.Started)
+}
+
 // findTaskProblems adds a problem for each place without a running task of the current spec. Such a place is a slot, or
 // a node of a global service. If its newest task has no error yet, it adds the error of the task before that.
 func (c *convergence) findTaskProblems(updating bool) {
@@ -85,13 +96,19 @@ func (c *convergence) findTaskProblems(updating bool) {
 		}
 		return place{node: t.Node}
 	}
-	current, failed := map[place]swarmnet.Task{}, map[place]swarmnet.Task{}
+	current, failed, lost := map[place]swarmnet.Task{}, map[place]swarmnet.Task{}, map[place]swarmnet.Task{}
 	var order []place
 	for _, t := range c.tasks { // within a place, the newest is last
-		if updating && t.SpecVersion != c.SpecVersion {
+		p := at(t)
+		if c.down[t.Node] && t.Slot == 0 {
 			continue
 		}
-		p := at(t)
+		if c.down[t.Node] && !t.Status.State.Terminal() {
+			lost[p] = t
+		}
+		if updating && !c.updated(t) {
+			continue
+		}
 		if t.Status.Err != "" {
 			failed[p] = t
 		}
@@ -104,13 +121,17 @@ func (c *convergence) findTaskProblems(updating bool) {
 	}
 	for _, p := range order {
 		t := current[p]
+		if l, ok := lost[p]; ok && (l.ID == t.ID || l.Spec.OnNodeLoss() != swarmnet.NodeLossReplace) {
+			c.taskProblem(l, l.WhyLost(c.names[l.Node]), true)
+			continue
+		}
 		if t.Status.State == swarmnet.TaskRunning {
 			continue
 		}
 		f, hasFailed := failed[p]
 		switch {
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
-			c.taskProblem(t, t.Status.Message, true)
+			c.taskProblem(t, t.Status.Message, t.Status.Message != swarmnet.AwaitsAddresses)
 		case hasFailed:
 			c.taskProblem(f, f.Status.Err, true)
 		default:

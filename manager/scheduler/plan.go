@@ -2,6 +2,8 @@
 package scheduler
 
 import (
+	"slices"
+
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -18,6 +20,15 @@ func Run(d *state.Draft) {
 	if len(todo) == 0 {
 		return
 	}
+	p := newPlanner(d)
+	// Tasks that have only one possible node go first, so that others do not take its room.
+	todo = slices.DeleteFunc(todo, p.placeAtHome)
+	for _, t := range todo {
+		p.place(t)
+	}
+}
+
+func newPlanner(d *state.Draft) *planner {
 	p := &planner{d: d, groups: map[groupKey]*group{}, total: map[swarmnet.NodeID]int{}}
 	p.reserved = map[swarmnet.NodeID]swarmnet.Resources{}
 	for n := range d.View().Nodes() {
@@ -31,9 +42,7 @@ func Run(d *state.Draft) {
 			p.reserve(t, t.Node)
 		}
 	}
-	for _, t := range todo {
-		p.place(t)
-	}
+	return p
 }
 
 type planner struct {
@@ -53,6 +62,8 @@ type groupKey struct {
 type group struct {
 	match []swarmnet.Node // nodes that meet the constraints
 	load  Load
+	// homes counts the pinned slots whose data a node has, also those that have no task there now.
+	homes map[swarmnet.NodeID]uint32
 	stuck string // the reason why the last task could not be placed; it still holds for the others
 }
 
@@ -74,8 +85,16 @@ func (p *planner) group(t swarmnet.Task) *group {
 			g.match = append(g.match, n)
 		}
 	}
+	if t.Spec.Pinned() {
+		g.homes = map[swarmnet.NodeID]uint32{}
+		for sl := range p.d.View().Slots(t.Service) {
+			g.homes[sl.Node]++
+			g.load.Add(sl.Node, 1)
+		}
+		return g
+	}
 	for o := range p.d.View().TasksByService(t.Service) {
-		if o.Wanted() && o.Node != "" {
+		if o.Wanted() && o.Node != "" && !p.d.View().Lost(o) {
 			g.load.Add(o.Node, 1)
 		}
 	}
@@ -101,26 +120,38 @@ func (p *planner) place(t swarmnet.Task) {
 	}
 	why := g.stuck
 	if why == "" {
-		var best *swarmnet.Node
-		for i := range g.match {
-			n := &g.match[i]
-			if best != nil && !p.before(g, n, best) || p.unfit(t, *n) != "" {
-				continue
+		if best := p.best(t, g); best != nil && p.assign(t, best.ID) {
+			g.load.Add(best.ID, 1)
+			if g.homes != nil {
+				g.homes[best.ID]++
 			}
-			best = n
-		}
-		if best != nil {
-			if r := p.d.Do(state.AssignTask{Task: t.ID, Node: best.ID}); r.Err == nil {
-				g.load.Add(best.ID, 1)
-				p.reserve(t, best.ID)
-				p.total[best.ID]++
-				return
-			}
+			return
 		}
 		why = p.reason(t, g)
 		g.stuck = why
 	}
 	p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why})
+}
+
+// best returns the node for a task that may run anywhere, or nil.
+func (p *planner) best(t swarmnet.Task, g *group) (best *swarmnet.Node) {
+	for i := range g.match {
+		if n := &g.match[i]; (best == nil || p.before(g, n, best)) && p.unfitAway(t, g, *n) == "" {
+			best = n
+		}
+	}
+	return best
+}
+
+func (p *planner) assign(t swarmnet.Task, node swarmnet.NodeID) bool {
+	if p.d.Do(state.AssignTask{Task: t.ID, Node: node}).Err != nil {
+		return false
+	}
+	p.reserve(t, node)
+	if t.Node == "" {
+		p.total[node]++
+	}
+	return true
 }
 
 func (p *planner) before(g *group, a, b *swarmnet.Node) bool {
@@ -139,9 +170,7 @@ func (p *planner) placeOn(t swarmnet.Task, id swarmnet.NodeID) {
 	why := "its node is gone"
 	if ok {
 		if why = p.unfit(t, n); why == "" {
-			if r := p.d.Do(state.AssignTask{Task: t.ID, Node: id}); r.Err == nil {
-				p.reserve(t, id)
-			}
+			p.assign(t, id)
 			return
 		}
 		why = "node " + n.Name() + ": " + why

@@ -15,7 +15,7 @@ func (p *planner) reason(t swarmnet.Task, g *group) string {
 		count["do not meet its constraints ("+strings.Join(t.Spec.Placement.Constraints, ", ")+")"] = n
 	}
 	for _, n := range g.match {
-		if why := p.unfit(t, n); why != "" {
+		if why := p.unfitAway(t, g, n); why != "" {
 			count[why]++
 		}
 	}

@@ -15,6 +15,7 @@ const (
 	holdEndpoint = "e"
 	holdVIP      = "v"
 	holdNode     = "n"
+	holdSlot     = "s"
 )
 
 // maxFreed bounds the number of freed addresses that are remembered per pool. The address that was freed first is

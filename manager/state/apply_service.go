@@ -54,6 +54,10 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 	if r := x.s.CheckPlaceholders(swarmnet.TaskSpec{Hostname: s.Task.Hostname}); r != nil {
 		return r // older managers refuse such a hostname, but accept any environment
 	}
+	templated := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountVolume && m.HasPlaceholder() }
+	if level := x.s.Level(); level < swarmnet.SlotLevel && slices.ContainsFunc(s.Task.Mounts, templated) {
+		return reject(FailedPrecondition, "%v", needsLevel("a placeholder in a volume", swarmnet.SlotLevel, level))
+	}
 	if swarmnet.OnHost(s.Networks) {
 		return x.checkOnHost(s)
 	}
@@ -136,10 +140,27 @@ func (c UpdateService) apply(x *tx) *Rejection {
 	case c.Spec.Mode != v.Spec.Mode:
 		return reject(InvalidArgument, "service %s stays %s: make another service for the other mode", v.Spec.Name, v.Spec.Mode).about(v).field("mode")
 	}
-	old := v.Spec
-	v.Previous = &old
+	if old := v.Spec; x.s.Level() < swarmnet.SlotLevel || !keepsPrevious(v, c.Spec) {
+		v.Previous = &old
+	}
 	x.changeSpec(v, c.Spec, swarmnet.UpdateRunning, "update in progress")
 	return nil
+}
+
+// keepsPrevious reports whether Previous is still the last version that worked after a change to spec. This is so if
+// the current version was never rolled out, or if the change makes no new version.
+func keepsPrevious(v swarmnet.Service, spec swarmnet.ServiceSpec) bool {
+	if v.Previous == nil || !tasksDiffer(*v.Previous, v.Spec) {
+		return false
+	}
+	unproven := v.Update.State == swarmnet.UpdateRunning || v.Update.State == swarmnet.UpdatePaused
+	return unproven && v.Update.Message != Rebalancing || reflect.DeepEqual(withSettings(v.Spec, spec), spec)
+}
+
+// withSettings returns a version of a spec with the settings that outlast a rollback, taken from now.
+func withSettings(version, now swarmnet.ServiceSpec) swarmnet.ServiceSpec {
+	version.Replicas, version.AllowFrom = now.Replicas, now.AllowFrom
+	return version
 }
 
 func (c RollbackService) apply(x *tx) *Rejection {
@@ -151,6 +172,9 @@ func (c RollbackService) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "service %s has no spec before this one to go back to", v.Spec.Name)
 	}
 	spec := *v.Previous
+	if x.s.Level() >= swarmnet.SlotLevel && tasksDiffer(spec, v.Spec) {
+		spec = withSettings(spec, v.Spec)
+	}
 	if r := x.checkServiceSpec(v.ID, spec); r != nil {
 		return r
 	}
@@ -173,6 +197,9 @@ func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swa
 	v.SpecVersion++
 	v.Ports = slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !wants(spec, p) })
 	put(x, v)
+	for _, sl := range slices.Collect(x.s.Slots(v.ID)) {
+		x.freeAddresses(sl, func(n swarmnet.NetworkID) bool { return spec.KeepAddresses && v.On(n) })
+	}
 	for _, t := range x.s.members(v.ID) {
 		x.enrol(t)
 	}
@@ -275,6 +302,9 @@ func (c ForgetService) apply(x *tx) *Rejection {
 			continue
 		}
 		return reject(FailedPrecondition, "service %s still has task %s", v.Spec.Name, t.Name())
+	}
+	for _, sl := range slices.Collect(x.s.Slots(c.ID)) {
+		remove[swarmnet.Slot](x, sl.ID)
 	}
 	remove[swarmnet.Service](x, c.ID)
 	for _, t := range members { // they continue as sandboxes without a service

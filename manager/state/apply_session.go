@@ -3,6 +3,7 @@ package state
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -13,7 +14,10 @@ func (c OpenSession) apply(x *tx) *Rejection {
 		return r
 	}
 	n.Description = c.Description
-	n.Status = swarmnet.NodeStatus{State: swarmnet.NodeReady, Since: x.m.At, Manager: c.Manager}
+	if c.NewEpoch || n.Status.Stopping == swarmnet.StopsNothing {
+		n.Status = swarmnet.NodeStatus{}
+	}
+	n.Status.State, n.Status.Since, n.Status.Manager, n.Status.Message = swarmnet.NodeReady, x.m.At, c.Manager, ""
 	if c.NewEpoch {
 		n.Epoch++
 		n.Applied = 0                     // the agent may have started with an older assignment set
@@ -69,9 +73,41 @@ func (c CloseSession) apply(x *tx) *Rejection {
 	if n.Status.State != swarmnet.NodeReady || n.Status.Manager != c.Manager || n.Epoch != c.Epoch {
 		return nil
 	}
-	n.Status = swarmnet.NodeStatus{State: swarmnet.NodeDisconnected, Since: x.m.At, Message: "its session with the managers ended"}
+	n.Status.State, n.Status.Since, n.Status.Manager = swarmnet.NodeDisconnected, x.m.At, ""
+	n.Status.Message = absence(n, "its session with the managers ended")
 	put(x, n)
 	return nil
+}
+
+// absence returns the message for a node without a session: what it has announced, or otherwise.
+func absence(n swarmnet.Node, otherwise string) string {
+	return [...]string{otherwise, "its daemon was stopped", "its host was shut down"}[n.Status.Stopping]
+}
+
+func (c AnnounceStop) apply(x *tx) *Rejection {
+	n, r := x.node(c.Node)
+	switch {
+	case r != nil:
+		return r
+	case c.Epoch != n.Epoch || n.Status.Stopping == swarmnet.StopsHost:
+		return nil
+	case c.Host:
+		n.Status.Stopping, n.Status.Awaited = swarmnet.StopsHost, time.Time{}
+	default:
+		n.Status.Stopping, n.Status.Awaited = swarmnet.StopsDaemon, x.m.At.Add(swarmnet.DaemonStopWait)
+	}
+	put(x, n)
+	return nil
+}
+
+func (c AwaitNode) apply(x *tx) *Rejection {
+	n, r := x.node(c.Node)
+	if r == nil && n.Status.State == swarmnet.NodeDisconnected {
+		n.Status.Awaited = x.m.At.Add(swarmnet.MassLossWait)
+		n.Status.Message = "lost together with most nodes, so the managers wait for it"
+		put(x, n)
+	}
+	return r
 }
 
 // maxDegraded bounds the number of ports that a node may report: one protocol has no more.
@@ -105,10 +141,42 @@ func (c MarkNodeDown) apply(x *tx) *Rejection {
 	if n.Status.State != swarmnet.NodeDisconnected || !n.Status.Since.Equal(c.Since) {
 		return reject(FailedPrecondition, "node %s was heard of meanwhile", n.Name())
 	}
-	n.Status = swarmnet.NodeStatus{State: swarmnet.NodeDown, Since: x.m.At, Message: "not heard of for too long"}
+	n.Status = swarmnet.NodeStatus{
+		State: swarmnet.NodeDown, Since: x.m.At, Stopping: n.Status.Stopping,
+		Message: absence(n, "not heard of for too long"),
+	}
 	put(x, n)
-	x.endTasksOf(n, "its node is down")
+	if x.s.Level() < swarmnet.SlotLevel {
+		x.endTasksOf(n, "its node is down")
+	}
 	return nil
+}
+
+// Lost reports whether a task may still run, but its node is down.
+func (s *State) Lost(t swarmnet.Task) bool {
+	if t.Status.State < swarmnet.TaskAssigned || t.Status.State.Terminal() {
+		return false
+	}
+	n, ok := s.nodes.get(string(t.Node))
+	return ok && n.v.Status.State == swarmnet.NodeDown
+}
+
+func (c GiveUpTask) apply(x *tx) *Rejection {
+	t, r := x.task(c.Task)
+	if r != nil {
+		return r
+	}
+	if n, _ := x.s.Node(t.Node); t.Standalone() || !x.s.Lost(t) || !n.Status.Since.Equal(c.Since) {
+		return reject(FailedPrecondition, "task %s was heard of meanwhile", t.Name())
+	}
+	x.giveUp(t, "its node is down")
+	return nil
+}
+
+func (x *tx) giveUp(t swarmnet.Task, why string) {
+	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskOrphaned, At: x.m.At, Message: "given up: " + why}
+	x.recordHome(t)
+	x.endTask(t)
 }
 
 // endTasksOf ends the tasks of a node that is down or removed. It leaves standalone sandboxes and their addresses
@@ -121,8 +189,7 @@ func (x *tx) endTasksOf(n swarmnet.Node, why string) {
 		}
 	}
 	for _, t := range tasks {
-		t.Status = swarmnet.TaskStatus{State: swarmnet.TaskOrphaned, At: x.m.At, Message: "given up: " + why}
-		x.endTask(t)
+		x.giveUp(t, why)
 	}
 }
 

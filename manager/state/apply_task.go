@@ -43,11 +43,14 @@ func (c CreateTask) apply(x *tx) *Rejection {
 		}
 	}
 	for o := range x.s.TasksBySlot(t.Service, t.Slot) {
-		if o.Wanted() && o.SpecVersion == t.SpecVersion && (t.Slot != 0 || o.Node == t.Node) {
+		if o.Wanted() && o.SpecVersion == t.SpecVersion && (t.Slot != 0 && !x.s.Lost(o) || o.Node == t.Node) {
 			return reject(AlreadyExists, "task %s is there already", o.Name())
 		}
 	}
 	t.ServiceName = v.Spec.Name
+	if x.s.Level() >= swarmnet.SlotLevel && len(t.Spec.Command) == 0 && t.Spec.Container == nil {
+		t.Spec, t.Networks = v.Spec.Task, v.Spec.Networks
+	}
 	t.Spec = shared(t, v)
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskNew, At: x.m.At}
 	put(x, t)
@@ -79,9 +82,11 @@ func (c AllocateTask) apply(x *tx) *Rejection {
 	case v.Allocated != v.SpecVersion:
 		return reject(FailedPrecondition, "service %s has no addresses and ports yet", v.Spec.Name)
 	}
-	if r := x.checkEndpoints(t, c.Endpoints); r != nil {
+	sl, _ := x.s.Slot(t.Service, t.Slot)
+	if r := x.checkEndpoints(t, c.Endpoints, holdSlot+sl.ID); r != nil {
 		return r
 	}
+	x.freeAddresses(sl, func(swarmnet.NetworkID) bool { return false })
 	for _, e := range c.Endpoints {
 		e.Service, e.Node = t.Service, ""
 		put(x, e)
@@ -92,7 +97,8 @@ func (c AllocateTask) apply(x *tx) *Rejection {
 	return nil
 }
 
-func (x *tx) checkEndpoints(t swarmnet.Task, endpoints []swarmnet.Endpoint) *Rejection {
+// checkEndpoints checks the new endpoints of a task. They may have the addresses of holder.
+func (x *tx) checkEndpoints(t swarmnet.Task, endpoints []swarmnet.Endpoint, holder string) *Rejection {
 	var routes int
 	for i, e := range endpoints {
 		n, r := x.network(e.Network)
@@ -108,7 +114,7 @@ func (x *tx) checkEndpoints(t swarmnet.Task, endpoints []swarmnet.Endpoint) *Rej
 		case slices.ContainsFunc(endpoints[:i], func(o swarmnet.Endpoint) bool { return o.Network == e.Network || o.ID == e.ID }):
 			return reject(InvalidArgument, "task %s has one endpoint on network %s", t.Name(), n.Spec.Name)
 		}
-		if r := x.checkAddrs(n, e.Addrs, ""); r != nil {
+		if r := x.checkAddrs(n, e.Addrs, holder); r != nil {
 			return r
 		}
 		if e.DefaultRoute {
@@ -155,6 +161,7 @@ func (c AssignTask) apply(x *tx) *Rejection {
 		e.Node = n.ID
 		put(x, e)
 	}
+	x.recordHome(t)
 	return nil
 }
 
@@ -165,6 +172,8 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 	switch {
 	case n.Status.State != swarmnet.NodeReady:
 		return "it is " + n.Status.State.String()
+	case n.Status.Stopping == swarmnet.StopsHost:
+		return "it is shutting down"
 	case n.Spec.Availability != swarmnet.AvailabilityActive:
 		return "its availability is " + n.Spec.Availability.String()
 	case n.Description.FeatureLevel < t.AgentLevel():
@@ -184,8 +193,10 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 	}
 	if limit := t.Spec.Placement.MaxPerNode; limit > 0 {
 		var here uint32
+		succeeds := s.Level() >= swarmnet.SlotLevel && t.Spec.HasData() // it can only take the place of its predecessor
 		for k := range s.index[byTaskNode].prefix(join(n.ID, t.Service) + sep) {
-			if o, ok := s.Task(swarmnet.TaskID(lastPart(k))); ok && o.ID != t.ID && o.Wanted() {
+			o, ok := s.Task(swarmnet.TaskID(lastPart(k)))
+			if ok && o.ID != t.ID && o.Wanted() && !(succeeds && o.Slot == t.Slot) {
 				here++
 			}
 		}
@@ -266,6 +277,7 @@ func (c UpdateTaskStatus) apply(x *tx) *Rejection {
 		t = x.balanced(t)
 	}
 	t.Status = c.Status
+	x.recordHome(t)
 	if t.Status.State.Terminal() {
 		x.endTask(t)
 		return nil
@@ -281,12 +293,14 @@ func (x *tx) balanced(t swarmnet.Task) swarmnet.Task {
 	return t
 }
 
-// endTask stores a task that has ended, and frees its addresses.
+// endTask stores a task that has ended, and frees its addresses unless its slot keeps them.
 func (x *tx) endTask(t swarmnet.Task) {
 	put(x, t)
-	for _, e := range x.s.endpointsOf(t.ID) {
+	endpoints := x.s.endpointsOf(t.ID)
+	for _, e := range endpoints {
 		remove[swarmnet.Endpoint](x, e.ID)
 	}
+	x.keepAddresses(t, endpoints)
 }
 
 func (c SetTaskMessage) apply(x *tx) *Rejection {

@@ -30,6 +30,8 @@ func everyCommand() []Command {
 		Networks: []swarmnet.NetworkAttachment{{Network: network, Aliases: []string{"www"}}},
 		Task:     swarmnet.TaskSpec{Command: []string{"sleep", "1"}, StopGracePeriod: time.Second}}
 	return []Command{
+		AnnounceStop{node, 3, true}, AwaitNode{node}, GiveUpTask{task, time.Unix(5, 0).UTC()},
+		ReleaseSlot{service, 2, node}, RebalanceService{service, []swarmnet.TaskID{task}},
 		CreateCluster{swarmnet.Cluster{ID: "c", Spec: spec, Epoch: 2}},
 		UpdateCluster{Spec: spec},
 		SetTokens{[]swarmnet.JoinToken{{Role: swarmnet.RoleManager, SecretHash: []byte{1}, Secret: "s"}}},
@@ -91,7 +93,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 48 {
+	if len(seen) != len(in.Commands) || len(seen) != 53 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

@@ -113,8 +113,16 @@ type (
 		Epoch   uint64
 		Manager swarmnet.NodeID
 	}
-	// MarkNodeDown gives up a node that has been disconnected since Since. Its tasks become orphaned, and their
-	// addresses are freed.
+	// AnnounceStop records that a node's daemon or host is about to stop. It does nothing for an earlier Epoch.
+	AnnounceStop struct {
+		Node  swarmnet.NodeID
+		Epoch uint64
+		Host  bool
+	}
+	// AwaitNode gives a disconnected node swarmnet.MassLossWait to return.
+	AwaitNode struct{ Node swarmnet.NodeID }
+	// MarkNodeDown takes a node that has been disconnected since Since out of the load balancers. Below
+	// swarmnet.SlotLevel, it also gives up all its tasks.
 	MarkNodeDown struct {
 		Node  swarmnet.NodeID
 		Since time.Time
@@ -154,8 +162,7 @@ type (
 		Spec    swarmnet.ServiceSpec
 		Version uint64
 	}
-	// RollbackService restores the spec from before the last change. Message gives the reason if no user requested the
-	// rollback.
+	// RollbackService restores Service.Previous. Message gives the reason if no user requested the rollback.
 	RollbackService struct {
 		ID      swarmnet.ServiceID
 		Message string
@@ -170,6 +177,17 @@ type (
 		VIPs    []swarmnet.VIP
 		Ports   []swarmnet.PortSpec
 	}
+	// ReleaseSlot lets a slot that waits for its node run on Node, or anywhere if that is empty.
+	ReleaseSlot struct {
+		Service swarmnet.ServiceID
+		Slot    uint32
+		Node    swarmnet.NodeID
+	}
+	// RebalanceService begins a rollout that replaces only the given tasks.
+	RebalanceService struct {
+		ID    swarmnet.ServiceID
+		Tasks []swarmnet.TaskID
+	}
 	// ForgetService deletes a service that is being removed, once it has no tasks left.
 	ForgetService struct{ ID swarmnet.ServiceID }
 	// SetUpdateStatus sets the progress of the rollout of one version of the spec.
@@ -182,6 +200,7 @@ type (
 
 // Tasks.
 type (
+	// CreateTask adds a task. From swarmnet.SlotLevel on, a task without a spec gets that of its service.
 	CreateTask struct{ Task swarmnet.Task }
 	// AllocateTask adds the endpoints of a new task, which becomes pending. The task takes over the ports of its
 	// service.
@@ -211,6 +230,11 @@ type (
 	SetTaskMessage struct {
 		Task    swarmnet.TaskID
 		Message string
+	}
+	// GiveUpTask makes a task orphaned, if its node has been down since Since.
+	GiveUpTask struct {
+		Task  swarmnet.TaskID
+		Since time.Time
 	}
 	// RemoveTask deletes a task that has ended or was never placed.
 	RemoveTask struct{ ID swarmnet.TaskID }

@@ -197,6 +197,22 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 			swarmnet.NodeID(u.GetNode()), u.GetEpoch()}
 	case *pb.Command_SetTaskMessage:
 		return SetTaskMessage{swarmnet.TaskID(c.SetTaskMessage.GetTask()), c.SetTaskMessage.GetMessage()}
+	case *pb.Command_AnnounceStop:
+		u := c.AnnounceStop
+		return AnnounceStop{swarmnet.NodeID(u.GetNode()), u.GetEpoch(), u.GetHost()}
+	case *pb.Command_AwaitNode:
+		return AwaitNode{swarmnet.NodeID(c.AwaitNode)}
+	case *pb.Command_ReleaseSlot:
+		u := c.ReleaseSlot
+		return ReleaseSlot{swarmnet.ServiceID(u.GetService()), u.GetSlot(), swarmnet.NodeID(u.GetNode())}
+	case *pb.Command_RebalanceService:
+		out := RebalanceService{ID: swarmnet.ServiceID(c.RebalanceService.GetId())}
+		for _, id := range c.RebalanceService.GetTasks() {
+			out.Tasks = append(out.Tasks, swarmnet.TaskID(id))
+		}
+		return out
+	case *pb.Command_GiveUpTask:
+		return GiveUpTask{swarmnet.TaskID(c.GiveUpTask.GetTask()), d.time(c.GiveUpTask.GetSince())}
 	case *pb.Command_RemoveTask:
 		return RemoveTask{swarmnet.TaskID(c.RemoveTask)}
 	case *pb.Command_CreateAttachment:

@@ -140,6 +140,11 @@ func encodeCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_CloseSession{CloseSession: &pb.CloseSession{Node: string(c.Node), Epoch: c.Epoch, Manager: string(c.Manager)}}
 	case MarkNodeDown:
 		m.Command = &pb.Command_MarkNodeDown{MarkNodeDown: &pb.MarkNodeDown{Node: string(c.Node), Since: timestamp(c.Since)}}
+	case AnnounceStop:
+		u := &pb.AnnounceStop{Node: string(c.Node), Epoch: c.Epoch, Host: c.Host}
+		m.Command = &pb.Command_AnnounceStop{AnnounceStop: u}
+	case AwaitNode:
+		m.Command = &pb.Command_AwaitNode{AwaitNode: string(c.Node)}
 	case AllocateNodeIngress:
 		m.Command = &pb.Command_AllocateNodeIngress{AllocateNodeIngress: &pb.AllocateNodeIngress{Node: string(c.Node), Addrs: prefixesToProto(c.Addrs)}}
 	case Acknowledge:
@@ -181,6 +186,17 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 	case SetUpdateStatus:
 		m.Command = &pb.Command_SetUpdateStatus{SetUpdateStatus: &pb.SetUpdateStatus{
 			Id: string(c.ID), Version: c.Version, Status: wire.ServiceToProto(swarmnet.Service{Update: c.Status}).GetUpdate()}}
+	case ReleaseSlot:
+		u := &pb.ReleaseSlot{Service: string(c.Service), Slot: c.Slot, Node: string(c.Node)}
+		m.Command = &pb.Command_ReleaseSlot{ReleaseSlot: u}
+	case RebalanceService:
+		u := &pb.RebalanceService{Id: string(c.ID)}
+		for _, id := range c.Tasks {
+			u.Tasks = append(u.Tasks, string(id))
+		}
+		m.Command = &pb.Command_RebalanceService{RebalanceService: u}
+	case GiveUpTask:
+		m.Command = &pb.Command_GiveUpTask{GiveUpTask: &pb.GiveUpTask{Task: string(c.Task), Since: timestamp(c.Since)}}
 	case CreateTask:
 		m.Command = &pb.Command_CreateTask{CreateTask: wire.TaskToProto(c.Task)}
 	case AllocateTask:

@@ -11,10 +11,10 @@ import (
 
 // Holding describes the holder of an address.
 type Holding struct {
-	// Why is "endpoint", "sandbox" (an endpoint of a standalone sandbox), "vip", "node" or "rest". For addresses that a
-	// subnet reserves, it is "gateway", "subnet", "broadcast" or "aux NAME".
+	// Why is "endpoint", "sandbox" (an endpoint of a standalone sandbox), "vip", "node", "slot" or "rest". For
+	// addresses that a subnet reserves, it is "gateway", "subnet", "broadcast" or "aux NAME".
 	Why string
-	// ID and Name belong to the task (endpoint, sandbox), the service (vip) or the node.
+	// ID and Name belong to the task (endpoint, sandbox), the service (vip), the node or the slot.
 	ID, Name string
 	// Node is the name of a sandbox's node.
 	Node string
@@ -30,6 +30,8 @@ func (h Holding) String() string {
 		return "sandbox " + h.Name + " on node " + h.Node
 	case "vip":
 		return "service " + h.Name + " (vip)"
+	case "slot":
+		return "slot " + h.Name
 	case "node":
 		return "node " + h.Name + " (ingress)"
 	}
@@ -55,6 +57,9 @@ func (s *State) holding(holder string) Holding {
 			}
 		}
 		return h
+	case holdSlot:
+		sl, _ := value(&s.slots, id)
+		return Holding{Why: "slot", ID: id, Name: s.slotName(sl)}
 	case holdVIP:
 		h := Holding{Why: "vip", ID: id, Name: swarmnet.ShortID(id)}
 		if v, ok := s.services.get(id); ok {

@@ -130,4 +130,10 @@ func endpointEntries(_ *State, e swarmnet.Endpoint, out emit) {
 	}
 }
 
+func slotEntries(_ *State, sl swarmnet.Slot, out emit) {
+	for _, a := range sl.Addrs {
+		out(byHolder, join(a.Network, addrKey(a.Addr.Addr())), holdSlot+sl.ID)
+	}
+}
+
 func portMode(m swarmnet.PublishMode) string { return string([]byte{byte(m)}) }

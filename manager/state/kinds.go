@@ -17,6 +17,7 @@ const (
 	KindTask      Kind = "task"
 	KindEndpoint  Kind = "endpoint"
 	KindAdminCert Kind = "admin-cert"
+	KindSlot      Kind = "slot"
 )
 
 // objects has the stored objects of each kind, by id.
@@ -28,6 +29,7 @@ type objects struct {
 	tasks      table[*item[swarmnet.Task]]
 	endpoints  table[*item[swarmnet.Endpoint]]
 	adminCerts table[*item[swarmnet.AdminCert]]
+	slots      table[*item[swarmnet.Slot]]
 }
 
 // kinds describes the stored kinds, in the order of a snapshot. Networks precede the objects that hold their addresses.
@@ -80,5 +82,12 @@ var kinds = []kind{
 		key:      func(v *swarmnet.AdminCert) (string, *swarmnet.Meta) { return v.ID, &v.Meta },
 		title:    func(v swarmnet.AdminCert) string { return v.Name },
 		settings: []string{"Revoked"},
+	},
+	&kindOf[swarmnet.Slot, *pb.Slot]{
+		name: KindSlot, to: wire.SlotToProto, from: wire.SlotFromProto,
+		table:   func(s *State) *table[*item[swarmnet.Slot]] { return &s.slots },
+		key:     func(v *swarmnet.Slot) (string, *swarmnet.Meta) { return v.ID, &v.Meta },
+		title:   func(v swarmnet.Slot) string { return v.ID },
+		entries: slotEntries,
 	},
 }

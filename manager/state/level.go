@@ -34,7 +34,11 @@ func (c RaiseLevel) apply(x *tx) *Rejection {
 	if c.Level > x.s.Level() {
 		v := x.s.cluster.v
 		v.FeatureLevel = c.Level
+		had := x.s.Level()
 		put(x, v)
+		if had < swarmnet.SlotLevel && c.Level >= swarmnet.SlotLevel {
+			x.recordHomes()
+		}
 	}
 	return nil
 }

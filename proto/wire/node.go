@@ -91,6 +91,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 func NodeStatusToProto(s swarmnet.NodeStatus) *pb.NodeStatus {
 	return &pb.NodeStatus{
 		State: enumTo[pb.NodeState](s.State), Message: text(s.Message), Since: timeTo(s.Since), Manager: string(s.Manager),
+		Awaited: timeTo(s.Awaited), Stopping: pb.Stopping(s.Stopping),
 	}
 }
 
@@ -102,6 +103,8 @@ func (d *decoder) nodeStatus(m *pb.NodeStatus) swarmnet.NodeStatus {
 	return swarmnet.NodeStatus{
 		State: enumFrom(d, "node state", m.GetState(), swarmnet.NodeDown), Message: m.GetMessage(),
 		Since: d.time("status.since", m.GetSince()), Manager: swarmnet.NodeID(m.GetManager()),
+		Awaited:  d.time("status.awaited", m.GetAwaited()),
+		Stopping: enumFrom(d, "stopping", m.GetStopping()+1, swarmnet.StopsHost),
 	}
 }
 

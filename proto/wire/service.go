@@ -49,6 +49,7 @@ func ServiceSpecToProto(s swarmnet.ServiceSpec) *pb.ServiceSpec {
 		Task: TaskSpecToProto(s.Task), Networks: each(s.Networks, attachmentTo),
 		EndpointMode: enumTo[pb.EndpointMode](s.EndpointMode), Ports: each(s.Ports, portTo),
 		Update: updateConfigTo(s.Update), Rollback: updateConfigTo(s.Rollback), AllowFrom: slices.Clone(s.AllowFrom),
+		KeepAddresses: s.KeepAddresses,
 	}
 	m.Task.Restart.Delay = durationpb.New(s.Task.Restart.Delay)
 	return m
@@ -66,7 +67,7 @@ func (d *decoder) serviceSpec(m *pb.ServiceSpec) swarmnet.ServiceSpec {
 		EndpointMode: enumFrom(d, "endpoint mode", m.GetEndpointMode(), swarmnet.EndpointDNSRR),
 		Ports:        decodeEach(d, m.GetPorts(), (*decoder).portSpec),
 		Update:       d.updateConfig(m.GetUpdate()), Rollback: d.updateConfig(m.GetRollback()),
-		AllowFrom: append([]string(nil), m.GetAllowFrom()...),
+		AllowFrom: append([]string(nil), m.GetAllowFrom()...), KeepAddresses: m.GetKeepAddresses(),
 	}
 }
 

@@ -17,6 +17,8 @@ import (
 
 // highest contains the highest value of each enumeration.
 var highest = map[reflect.Type]uint8{
+	reflect.TypeFor[swarmnet.NodeLossAction]():   uint8(swarmnet.NodeLossFence),
+	reflect.TypeFor[swarmnet.Stopping]():         uint8(swarmnet.StopsHost),
 	reflect.TypeFor[swarmnet.Role]():             uint8(swarmnet.RoleManager),
 	reflect.TypeFor[swarmnet.AdminRole]():        uint8(swarmnet.AdminFull),
 	reflect.TypeFor[swarmnet.Availability]():     uint8(swarmnet.AvailabilityDrain),

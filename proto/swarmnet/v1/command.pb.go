@@ -126,6 +126,8 @@ type Command struct {
 	//	*Command_AllocateNodeIngress
 	//	*Command_Acknowledge
 	//	*Command_ReportPorts
+	//	*Command_AnnounceStop
+	//	*Command_AwaitNode
 	//	*Command_CreateNetwork
 	//	*Command_AllocateNetwork
 	//	*Command_RemoveNetwork
@@ -136,6 +138,8 @@ type Command struct {
 	//	*Command_AllocateService
 	//	*Command_ForgetService
 	//	*Command_SetUpdateStatus
+	//	*Command_ReleaseSlot
+	//	*Command_RebalanceService
 	//	*Command_CreateTask
 	//	*Command_AllocateTask
 	//	*Command_AssignTask
@@ -143,6 +147,7 @@ type Command struct {
 	//	*Command_UpdateTaskStatus
 	//	*Command_SetTaskMessage
 	//	*Command_RemoveTask
+	//	*Command_GiveUpTask
 	//	*Command_CreateAttachment
 	//	*Command_RemoveAttachment
 	//	*Command_DrainAttachment
@@ -418,6 +423,24 @@ func (x *Command) GetReportPorts() *ReportPorts {
 	return nil
 }
 
+func (x *Command) GetAnnounceStop() *AnnounceStop {
+	if x != nil {
+		if x, ok := x.Command.(*Command_AnnounceStop); ok {
+			return x.AnnounceStop
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAwaitNode() string {
+	if x != nil {
+		if x, ok := x.Command.(*Command_AwaitNode); ok {
+			return x.AwaitNode
+		}
+	}
+	return ""
+}
+
 func (x *Command) GetCreateNetwork() *Network {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateNetwork); ok {
@@ -508,6 +531,24 @@ func (x *Command) GetSetUpdateStatus() *SetUpdateStatus {
 	return nil
 }
 
+func (x *Command) GetReleaseSlot() *ReleaseSlot {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ReleaseSlot); ok {
+			return x.ReleaseSlot
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRebalanceService() *RebalanceService {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RebalanceService); ok {
+			return x.RebalanceService
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetCreateTask() *Task {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateTask); ok {
@@ -569,6 +610,15 @@ func (x *Command) GetRemoveTask() string {
 		}
 	}
 	return ""
+}
+
+func (x *Command) GetGiveUpTask() *GiveUpTask {
+	if x != nil {
+		if x, ok := x.Command.(*Command_GiveUpTask); ok {
+			return x.GiveUpTask
+		}
+	}
+	return nil
 }
 
 func (x *Command) GetCreateAttachment() *CreateAttachment {
@@ -752,6 +802,14 @@ type Command_ReportPorts struct {
 	ReportPorts *ReportPorts `protobuf:"bytes,23,opt,name=report_ports,json=reportPorts,proto3,oneof"`
 }
 
+type Command_AnnounceStop struct {
+	AnnounceStop *AnnounceStop `protobuf:"bytes,24,opt,name=announce_stop,json=announceStop,proto3,oneof"`
+}
+
+type Command_AwaitNode struct {
+	AwaitNode string `protobuf:"bytes,25,opt,name=await_node,json=awaitNode,proto3,oneof"`
+}
+
 type Command_CreateNetwork struct {
 	CreateNetwork *Network `protobuf:"bytes,30,opt,name=create_network,json=createNetwork,proto3,oneof"`
 }
@@ -792,6 +850,14 @@ type Command_SetUpdateStatus struct {
 	SetUpdateStatus *SetUpdateStatus `protobuf:"bytes,46,opt,name=set_update_status,json=setUpdateStatus,proto3,oneof"`
 }
 
+type Command_ReleaseSlot struct {
+	ReleaseSlot *ReleaseSlot `protobuf:"bytes,47,opt,name=release_slot,json=releaseSlot,proto3,oneof"`
+}
+
+type Command_RebalanceService struct {
+	RebalanceService *RebalanceService `protobuf:"bytes,48,opt,name=rebalance_service,json=rebalanceService,proto3,oneof"`
+}
+
 type Command_CreateTask struct {
 	CreateTask *Task `protobuf:"bytes,50,opt,name=create_task,json=createTask,proto3,oneof"`
 }
@@ -818,6 +884,10 @@ type Command_SetTaskMessage struct {
 
 type Command_RemoveTask struct {
 	RemoveTask string `protobuf:"bytes,56,opt,name=remove_task,json=removeTask,proto3,oneof"`
+}
+
+type Command_GiveUpTask struct {
+	GiveUpTask *GiveUpTask `protobuf:"bytes,57,opt,name=give_up_task,json=giveUpTask,proto3,oneof"`
 }
 
 type Command_CreateAttachment struct {
@@ -903,6 +973,10 @@ func (*Command_Acknowledge) isCommand_Command() {}
 
 func (*Command_ReportPorts) isCommand_Command() {}
 
+func (*Command_AnnounceStop) isCommand_Command() {}
+
+func (*Command_AwaitNode) isCommand_Command() {}
+
 func (*Command_CreateNetwork) isCommand_Command() {}
 
 func (*Command_AllocateNetwork) isCommand_Command() {}
@@ -923,6 +997,10 @@ func (*Command_ForgetService) isCommand_Command() {}
 
 func (*Command_SetUpdateStatus) isCommand_Command() {}
 
+func (*Command_ReleaseSlot) isCommand_Command() {}
+
+func (*Command_RebalanceService) isCommand_Command() {}
+
 func (*Command_CreateTask) isCommand_Command() {}
 
 func (*Command_AllocateTask) isCommand_Command() {}
@@ -936,6 +1014,8 @@ func (*Command_UpdateTaskStatus) isCommand_Command() {}
 func (*Command_SetTaskMessage) isCommand_Command() {}
 
 func (*Command_RemoveTask) isCommand_Command() {}
+
+func (*Command_GiveUpTask) isCommand_Command() {}
 
 func (*Command_CreateAttachment) isCommand_Command() {}
 
@@ -1733,6 +1813,66 @@ func (x *MarkNodeDown) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+type AnnounceStop struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Host          bool                   `protobuf:"varint,3,opt,name=host,proto3" json:"host,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceStop) Reset() {
+	*x = AnnounceStop{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceStop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceStop) ProtoMessage() {}
+
+func (x *AnnounceStop) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceStop.ProtoReflect.Descriptor instead.
+func (*AnnounceStop) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *AnnounceStop) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *AnnounceStop) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *AnnounceStop) GetHost() bool {
+	if x != nil {
+		return x.Host
+	}
+	return false
+}
+
 type AllocateNodeIngress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1743,7 +1883,7 @@ type AllocateNodeIngress struct {
 
 func (x *AllocateNodeIngress) Reset() {
 	*x = AllocateNodeIngress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1895,7 @@ func (x *AllocateNodeIngress) String() string {
 func (*AllocateNodeIngress) ProtoMessage() {}
 
 func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +1908,7 @@ func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNodeIngress.ProtoReflect.Descriptor instead.
 func (*AllocateNodeIngress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AllocateNodeIngress) GetNode() string {
@@ -1796,7 +1936,7 @@ type Acknowledge struct {
 
 func (x *Acknowledge) Reset() {
 	*x = Acknowledge{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1948,7 @@ func (x *Acknowledge) String() string {
 func (*Acknowledge) ProtoMessage() {}
 
 func (x *Acknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1961,7 @@ func (x *Acknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledge.ProtoReflect.Descriptor instead.
 func (*Acknowledge) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Acknowledge) GetNode() string {
@@ -1856,7 +1996,7 @@ type AllocateNetwork struct {
 
 func (x *AllocateNetwork) Reset() {
 	*x = AllocateNetwork{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +2008,7 @@ func (x *AllocateNetwork) String() string {
 func (*AllocateNetwork) ProtoMessage() {}
 
 func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +2021,7 @@ func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNetwork.ProtoReflect.Descriptor instead.
 func (*AllocateNetwork) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AllocateNetwork) GetId() string {
@@ -1917,7 +2057,7 @@ type UpdateService struct {
 
 func (x *UpdateService) Reset() {
 	*x = UpdateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2069,7 @@ func (x *UpdateService) String() string {
 func (*UpdateService) ProtoMessage() {}
 
 func (x *UpdateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2082,7 @@ func (x *UpdateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateService.ProtoReflect.Descriptor instead.
 func (*UpdateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UpdateService) GetId() string {
@@ -1977,7 +2117,7 @@ type RollbackService struct {
 
 func (x *RollbackService) Reset() {
 	*x = RollbackService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2129,7 @@ func (x *RollbackService) String() string {
 func (*RollbackService) ProtoMessage() {}
 
 func (x *RollbackService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2142,7 @@ func (x *RollbackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackService.ProtoReflect.Descriptor instead.
 func (*RollbackService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RollbackService) GetId() string {
@@ -2032,7 +2172,7 @@ type AllocateService struct {
 
 func (x *AllocateService) Reset() {
 	*x = AllocateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2184,7 @@ func (x *AllocateService) String() string {
 func (*AllocateService) ProtoMessage() {}
 
 func (x *AllocateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2197,7 @@ func (x *AllocateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateService.ProtoReflect.Descriptor instead.
 func (*AllocateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AllocateService) GetId() string {
@@ -2100,7 +2240,7 @@ type SetUpdateStatus struct {
 
 func (x *SetUpdateStatus) Reset() {
 	*x = SetUpdateStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2252,7 @@ func (x *SetUpdateStatus) String() string {
 func (*SetUpdateStatus) ProtoMessage() {}
 
 func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2265,7 @@ func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUpdateStatus.ProtoReflect.Descriptor instead.
 func (*SetUpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetUpdateStatus) GetId() string {
@@ -2149,6 +2289,172 @@ func (x *SetUpdateStatus) GetStatus() *UpdateStatus {
 	return nil
 }
 
+type ReleaseSlot struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Slot    uint32                 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
+	// Empty: any node.
+	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseSlot) Reset() {
+	*x = ReleaseSlot{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseSlot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseSlot) ProtoMessage() {}
+
+func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseSlot.ProtoReflect.Descriptor instead.
+func (*ReleaseSlot) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ReleaseSlot) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ReleaseSlot) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *ReleaseSlot) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type RebalanceService struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Tasks         []string               `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RebalanceService) Reset() {
+	*x = RebalanceService{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RebalanceService) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RebalanceService) ProtoMessage() {}
+
+func (x *RebalanceService) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RebalanceService.ProtoReflect.Descriptor instead.
+func (*RebalanceService) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *RebalanceService) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RebalanceService) GetTasks() []string {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+type GiveUpTask struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Task  string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	// Time since which its node is down.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveUpTask) Reset() {
+	*x = GiveUpTask{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveUpTask) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveUpTask) ProtoMessage() {}
+
+func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
+func (*GiveUpTask) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *GiveUpTask) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *GiveUpTask) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 type AllocateTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
@@ -2159,7 +2465,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2477,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2490,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -2211,7 +2517,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2529,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2542,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -2265,7 +2571,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2583,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2596,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -2326,7 +2632,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2644,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2657,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -2392,7 +2698,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2710,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2723,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -2453,7 +2759,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2771,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2784,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -2543,7 +2849,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2861,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2874,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -2603,7 +2909,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2921,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2934,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -2661,7 +2967,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +2979,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +2992,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -2726,7 +3032,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +3044,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +3057,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -2812,6 +3118,7 @@ type SnapshotItem struct {
 	//	*SnapshotItem_Entry
 	//	*SnapshotItem_Footer
 	//	*SnapshotItem_AdminCert
+	//	*SnapshotItem_Slot
 	Item          isSnapshotItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2819,7 +3126,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +3138,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +3151,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -2953,6 +3260,15 @@ func (x *SnapshotItem) GetAdminCert() *AdminCert {
 	return nil
 }
 
+func (x *SnapshotItem) GetSlot() *Slot {
+	if x != nil {
+		if x, ok := x.Item.(*SnapshotItem_Slot); ok {
+			return x.Slot
+		}
+	}
+	return nil
+}
+
 type isSnapshotItem_Item interface {
 	isSnapshotItem_Item()
 }
@@ -3001,6 +3317,10 @@ type SnapshotItem_AdminCert struct {
 	AdminCert *AdminCert `protobuf:"bytes,11,opt,name=admin_cert,json=adminCert,proto3,oneof"`
 }
 
+type SnapshotItem_Slot struct {
+	Slot *Slot `protobuf:"bytes,12,opt,name=slot,proto3,oneof"`
+}
+
 func (*SnapshotItem_Header) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Cluster) isSnapshotItem_Item() {}
@@ -3023,6 +3343,8 @@ func (*SnapshotItem_Footer) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_AdminCert) isSnapshotItem_Item() {}
 
+func (*SnapshotItem_Slot) isSnapshotItem_Item() {}
+
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Feature level of the cluster.
@@ -3039,7 +3361,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3373,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3386,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -3110,7 +3432,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3122,7 +3444,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3135,7 +3457,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -3178,7 +3500,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3190,7 +3512,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3203,7 +3525,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -3239,7 +3561,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3573,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3586,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -3290,7 +3612,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xc9\x18\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\x94\x1b\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -3322,7 +3644,10 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0emark_node_down\x18\x14 \x01(\v2\x19.swarmnet.v1.MarkNodeDownH\x00R\fmarkNodeDown\x12V\n" +
 	"\x15allocate_node_ingress\x18\x15 \x01(\v2 .swarmnet.v1.AllocateNodeIngressH\x00R\x13allocateNodeIngress\x12<\n" +
 	"\vacknowledge\x18\x16 \x01(\v2\x18.swarmnet.v1.AcknowledgeH\x00R\vacknowledge\x12=\n" +
-	"\freport_ports\x18\x17 \x01(\v2\x18.swarmnet.v1.ReportPortsH\x00R\vreportPorts\x12=\n" +
+	"\freport_ports\x18\x17 \x01(\v2\x18.swarmnet.v1.ReportPortsH\x00R\vreportPorts\x12F\n" +
+	"\rannounce_stop\x18\x18 \x01(\v2\x19.swarmnet.v1.AnnounceStopB\x04\x90\xb5\x18\x04H\x00R\fannounceStop\x12%\n" +
+	"\n" +
+	"await_node\x18\x19 \x01(\tB\x04\x90\xb5\x18\x04H\x00R\tawaitNode\x12=\n" +
 	"\x0ecreate_network\x18\x1e \x01(\v2\x14.swarmnet.v1.NetworkH\x00R\rcreateNetwork\x12I\n" +
 	"\x10allocate_network\x18\x1f \x01(\v2\x1c.swarmnet.v1.AllocateNetworkH\x00R\x0fallocateNetwork\x12'\n" +
 	"\x0eremove_network\x18  \x01(\tH\x00R\rremoveNetwork\x12=\n" +
@@ -3332,7 +3657,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0eremove_service\x18+ \x01(\tH\x00R\rremoveService\x12I\n" +
 	"\x10allocate_service\x18, \x01(\v2\x1c.swarmnet.v1.AllocateServiceH\x00R\x0fallocateService\x12'\n" +
 	"\x0eforget_service\x18- \x01(\tH\x00R\rforgetService\x12J\n" +
-	"\x11set_update_status\x18. \x01(\v2\x1c.swarmnet.v1.SetUpdateStatusH\x00R\x0fsetUpdateStatus\x124\n" +
+	"\x11set_update_status\x18. \x01(\v2\x1c.swarmnet.v1.SetUpdateStatusH\x00R\x0fsetUpdateStatus\x12C\n" +
+	"\frelease_slot\x18/ \x01(\v2\x18.swarmnet.v1.ReleaseSlotB\x04\x90\xb5\x18\x04H\x00R\vreleaseSlot\x12R\n" +
+	"\x11rebalance_service\x180 \x01(\v2\x1d.swarmnet.v1.RebalanceServiceB\x04\x90\xb5\x18\x04H\x00R\x10rebalanceService\x124\n" +
 	"\vcreate_task\x182 \x01(\v2\x11.swarmnet.v1.TaskH\x00R\n" +
 	"createTask\x12@\n" +
 	"\rallocate_task\x183 \x01(\v2\x19.swarmnet.v1.AllocateTaskH\x00R\fallocateTask\x12:\n" +
@@ -3343,7 +3670,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x12update_task_status\x186 \x01(\v2\x1d.swarmnet.v1.UpdateTaskStatusH\x00R\x10updateTaskStatus\x12G\n" +
 	"\x10set_task_message\x187 \x01(\v2\x1b.swarmnet.v1.SetTaskMessageH\x00R\x0esetTaskMessage\x12!\n" +
 	"\vremove_task\x188 \x01(\tH\x00R\n" +
-	"removeTask\x12L\n" +
+	"removeTask\x12A\n" +
+	"\fgive_up_task\x189 \x01(\v2\x17.swarmnet.v1.GiveUpTaskB\x04\x90\xb5\x18\x04H\x00R\n" +
+	"giveUpTask\x12L\n" +
 	"\x11create_attachment\x18< \x01(\v2\x1d.swarmnet.v1.CreateAttachmentH\x00R\x10createAttachment\x12L\n" +
 	"\x11remove_attachment\x18= \x01(\v2\x1d.swarmnet.v1.RemoveAttachmentH\x00R\x10removeAttachment\x12I\n" +
 	"\x10drain_attachment\x18> \x01(\v2\x1c.swarmnet.v1.DrainAttachmentH\x00R\x0fdrainAttachment\x12J\n" +
@@ -3403,7 +3732,11 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\bfailures\x18\x04 \x03(\v2\x18.swarmnet.v1.PartFailureB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\bfailures\"T\n" +
 	"\fMarkNodeDown\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x120\n" +
-	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"T\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"L\n" +
+	"\fAnnounceStop\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\bR\x04host\"T\n" +
 	"\x13AllocateNodeIngress\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
 	"\x05addrs\x18\x02 \x03(\v2\x13.swarmnet.v1.PrefixR\x05addrs\"S\n" +
@@ -3430,7 +3763,18 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fSetUpdateStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x121\n" +
-	"\x06status\x18\x03 \x01(\v2\x19.swarmnet.v1.UpdateStatusR\x06status\"W\n" +
+	"\x06status\x18\x03 \x01(\v2\x19.swarmnet.v1.UpdateStatusR\x06status\"O\n" +
+	"\vReleaseSlot\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"8\n" +
+	"\x10RebalanceService\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"R\n" +
+	"\n" +
+	"GiveUpTask\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\tR\x04task\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"W\n" +
 	"\fAllocateTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x123\n" +
 	"\tendpoints\x18\x02 \x03(\v2\x15.swarmnet.v1.EndpointR\tendpoints\"4\n" +
@@ -3480,7 +3824,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\"\xc6\x04\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\xf5\x04\n" +
 	"\fSnapshotItem\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.swarmnet.v1.SnapshotHeaderH\x00R\x06header\x120\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\acluster\x12'\n" +
@@ -3494,7 +3838,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x06footer\x18\n" +
 	" \x01(\v2\x1b.swarmnet.v1.SnapshotFooterH\x00R\x06footer\x12=\n" +
 	"\n" +
-	"admin_cert\x18\v \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\tadminCertB\x06\n" +
+	"admin_cert\x18\v \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\tadminCert\x12-\n" +
+	"\x04slot\x18\f \x01(\v2\x11.swarmnet.v1.SlotB\x04\x90\xb5\x18\x04H\x00R\x04slotB\x06\n" +
 	"\x04item\"\x82\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -3527,7 +3872,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -3545,69 +3890,74 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*CloseSession)(nil),          // 13: swarmnet.v1.CloseSession
 	(*ReportPorts)(nil),           // 14: swarmnet.v1.ReportPorts
 	(*MarkNodeDown)(nil),          // 15: swarmnet.v1.MarkNodeDown
-	(*AllocateNodeIngress)(nil),   // 16: swarmnet.v1.AllocateNodeIngress
-	(*Acknowledge)(nil),           // 17: swarmnet.v1.Acknowledge
-	(*AllocateNetwork)(nil),       // 18: swarmnet.v1.AllocateNetwork
-	(*UpdateService)(nil),         // 19: swarmnet.v1.UpdateService
-	(*RollbackService)(nil),       // 20: swarmnet.v1.RollbackService
-	(*AllocateService)(nil),       // 21: swarmnet.v1.AllocateService
-	(*SetUpdateStatus)(nil),       // 22: swarmnet.v1.SetUpdateStatus
-	(*AllocateTask)(nil),          // 23: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 24: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 25: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 26: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 27: swarmnet.v1.SetTaskMessage
-	(*CreateAttachment)(nil),      // 28: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 29: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 30: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 31: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 32: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 33: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 34: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 35: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 36: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 37: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 38: google.protobuf.Timestamp
-	(*Origin)(nil),                // 39: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 40: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 41: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 42: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 43: swarmnet.v1.Node
-	(*Network)(nil),               // 44: swarmnet.v1.Network
-	(*Service)(nil),               // 45: swarmnet.v1.Service
-	(*Task)(nil),                  // 46: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 47: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 48: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 49: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 50: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 51: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 52: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 53: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 54: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 55: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 56: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 57: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 58: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 59: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 60: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 61: swarmnet.v1.UpdateStatus
-	(*Endpoint)(nil),              // 62: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 63: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 64: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 65: swarmnet.v1.NetworkAttachment
+	(*AnnounceStop)(nil),          // 16: swarmnet.v1.AnnounceStop
+	(*AllocateNodeIngress)(nil),   // 17: swarmnet.v1.AllocateNodeIngress
+	(*Acknowledge)(nil),           // 18: swarmnet.v1.Acknowledge
+	(*AllocateNetwork)(nil),       // 19: swarmnet.v1.AllocateNetwork
+	(*UpdateService)(nil),         // 20: swarmnet.v1.UpdateService
+	(*RollbackService)(nil),       // 21: swarmnet.v1.RollbackService
+	(*AllocateService)(nil),       // 22: swarmnet.v1.AllocateService
+	(*SetUpdateStatus)(nil),       // 23: swarmnet.v1.SetUpdateStatus
+	(*ReleaseSlot)(nil),           // 24: swarmnet.v1.ReleaseSlot
+	(*RebalanceService)(nil),      // 25: swarmnet.v1.RebalanceService
+	(*GiveUpTask)(nil),            // 26: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 27: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 28: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 29: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 30: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 31: swarmnet.v1.SetTaskMessage
+	(*CreateAttachment)(nil),      // 32: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 33: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 34: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 35: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 36: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 37: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 38: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 39: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 40: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 41: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 42: google.protobuf.Timestamp
+	(*Origin)(nil),                // 43: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 44: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 45: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 46: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 47: swarmnet.v1.Node
+	(*Network)(nil),               // 48: swarmnet.v1.Network
+	(*Service)(nil),               // 49: swarmnet.v1.Service
+	(*Task)(nil),                  // 50: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 51: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 52: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 53: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 54: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 55: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 56: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 57: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 58: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 59: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 60: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 61: swarmnet.v1.Subnet
+	(*ServiceSpec)(nil),           // 62: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 63: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 64: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 65: swarmnet.v1.UpdateStatus
+	(*Endpoint)(nil),              // 66: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 67: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 68: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 69: swarmnet.v1.NetworkAttachment
+	(*Slot)(nil),                  // 70: swarmnet.v1.Slot
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	38, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	42, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	39, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	40, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	41, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	43, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	44, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	45, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	42, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	46, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,  // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,  // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	43, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	47, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,  // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,  // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,  // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -3616,68 +3966,74 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	12, // 16: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
 	13, // 17: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
 	15, // 18: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
-	16, // 19: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
-	17, // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
+	17, // 19: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
+	18, // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14, // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
-	44, // 22: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
-	18, // 23: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	45, // 24: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
-	19, // 25: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	20, // 26: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	21, // 27: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	22, // 28: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	46, // 29: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	23, // 30: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	24, // 31: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	25, // 32: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	26, // 33: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	27, // 34: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	28, // 35: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	29, // 36: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	30, // 37: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	47, // 38: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,  // 39: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	41, // 40: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	48, // 41: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	43, // 42: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	49, // 43: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	50, // 44: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	51, // 45: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	51, // 46: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	52, // 47: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	48, // 48: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	53, // 49: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	54, // 50: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	55, // 51: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	38, // 52: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	56, // 53: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	57, // 54: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	58, // 55: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	59, // 56: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	60, // 57: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	61, // 58: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	62, // 59: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	63, // 60: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	64, // 61: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	65, // 62: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	32, // 63: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	34, // 64: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	40, // 65: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	43, // 66: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	44, // 67: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	45, // 68: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	46, // 69: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	62, // 70: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	35, // 71: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	36, // 72: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	37, // 73: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	47, // 74: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	31, // 75: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	76, // [76:76] is the sub-list for method output_type
-	76, // [76:76] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	16, // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
+	48, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	19, // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
+	49, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	20, // 26: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
+	21, // 27: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	22, // 28: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	23, // 29: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	24, // 30: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
+	25, // 31: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
+	50, // 32: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	27, // 33: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	28, // 34: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	29, // 35: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	30, // 36: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	31, // 37: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	26, // 38: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	32, // 39: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	33, // 40: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	34, // 41: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	51, // 42: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,  // 43: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	45, // 44: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	52, // 45: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	47, // 46: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	53, // 47: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	54, // 48: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	55, // 49: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	55, // 50: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	56, // 51: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	52, // 52: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	57, // 53: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	58, // 54: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	59, // 55: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	42, // 56: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	60, // 57: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	61, // 58: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	62, // 59: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	63, // 60: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	64, // 61: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	65, // 62: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	42, // 63: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	66, // 64: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	67, // 65: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	68, // 66: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	69, // 67: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	36, // 68: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	38, // 69: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	44, // 70: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	47, // 71: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	48, // 72: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	49, // 73: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	50, // 74: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	66, // 75: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	39, // 76: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	40, // 77: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	41, // 78: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	51, // 79: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	70, // 80: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	35, // 81: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	82, // [82:82] is the sub-list for method output_type
+	82, // [82:82] is the sub-list for method input_type
+	82, // [82:82] is the sub-list for extension type_name
+	82, // [82:82] is the sub-list for extension extendee
+	0,  // [0:82] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -3715,6 +4071,8 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_AllocateNodeIngress)(nil),
 		(*Command_Acknowledge)(nil),
 		(*Command_ReportPorts)(nil),
+		(*Command_AnnounceStop)(nil),
+		(*Command_AwaitNode)(nil),
 		(*Command_CreateNetwork)(nil),
 		(*Command_AllocateNetwork)(nil),
 		(*Command_RemoveNetwork)(nil),
@@ -3725,6 +4083,8 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_AllocateService)(nil),
 		(*Command_ForgetService)(nil),
 		(*Command_SetUpdateStatus)(nil),
+		(*Command_ReleaseSlot)(nil),
+		(*Command_RebalanceService)(nil),
 		(*Command_CreateTask)(nil),
 		(*Command_AllocateTask)(nil),
 		(*Command_AssignTask)(nil),
@@ -3732,6 +4092,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_UpdateTaskStatus)(nil),
 		(*Command_SetTaskMessage)(nil),
 		(*Command_RemoveTask)(nil),
+		(*Command_GiveUpTask)(nil),
 		(*Command_CreateAttachment)(nil),
 		(*Command_RemoveAttachment)(nil),
 		(*Command_DrainAttachment)(nil),
@@ -3741,7 +4102,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[33].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[37].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -3753,6 +4114,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*SnapshotItem_Entry)(nil),
 		(*SnapshotItem_Footer)(nil),
 		(*SnapshotItem_AdminCert)(nil),
+		(*SnapshotItem_Slot)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3760,7 +4122,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

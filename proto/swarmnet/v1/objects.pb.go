@@ -191,6 +191,59 @@ func (NodeState) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{2}
 }
 
+// Stopping is what a node has announced to stop.
+type Stopping int32
+
+const (
+	// Nothing.
+	Stopping_STOPPING_UNSPECIFIED Stopping = 0
+	// The daemon. The tasks run on.
+	Stopping_STOPPING_DAEMON Stopping = 1
+	// The host. The tasks must stop.
+	Stopping_STOPPING_HOST Stopping = 2
+)
+
+// Enum value maps for Stopping.
+var (
+	Stopping_name = map[int32]string{
+		0: "STOPPING_UNSPECIFIED",
+		1: "STOPPING_DAEMON",
+		2: "STOPPING_HOST",
+	}
+	Stopping_value = map[string]int32{
+		"STOPPING_UNSPECIFIED": 0,
+		"STOPPING_DAEMON":      1,
+		"STOPPING_HOST":        2,
+	}
+)
+
+func (x Stopping) Enum() *Stopping {
+	p := new(Stopping)
+	*p = x
+	return p
+}
+
+func (x Stopping) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Stopping) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[3].Descriptor()
+}
+
+func (Stopping) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[3]
+}
+
+func (x Stopping) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Stopping.Descriptor instead.
+func (Stopping) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{3}
+}
+
 // ServiceMode determines the number of tasks of a service. The default is replicated.
 type ServiceMode int32
 
@@ -231,11 +284,11 @@ func (x ServiceMode) String() string {
 }
 
 func (ServiceMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[3].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[4].Descriptor()
 }
 
 func (ServiceMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[3]
+	return &file_swarmnet_v1_objects_proto_enumTypes[4]
 }
 
 func (x ServiceMode) Number() protoreflect.EnumNumber {
@@ -244,7 +297,7 @@ func (x ServiceMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ServiceMode.Descriptor instead.
 func (ServiceMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{4}
 }
 
 // EndpointMode determines the addresses to which a service's name resolves. The default is vip.
@@ -283,11 +336,11 @@ func (x EndpointMode) String() string {
 }
 
 func (EndpointMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[4].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[5].Descriptor()
 }
 
 func (EndpointMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[4]
+	return &file_swarmnet_v1_objects_proto_enumTypes[5]
 }
 
 func (x EndpointMode) Number() protoreflect.EnumNumber {
@@ -296,7 +349,7 @@ func (x EndpointMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EndpointMode.Descriptor instead.
 func (EndpointMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
 // Protocol is the transport protocol of a published port. The default is TCP.
@@ -337,11 +390,11 @@ func (x Protocol) String() string {
 }
 
 func (Protocol) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[5].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[6].Descriptor()
 }
 
 func (Protocol) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[5]
+	return &file_swarmnet_v1_objects_proto_enumTypes[6]
 }
 
 func (x Protocol) Number() protoreflect.EnumNumber {
@@ -350,7 +403,7 @@ func (x Protocol) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Protocol.Descriptor instead.
 func (Protocol) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{6}
 }
 
 // PublishMode determines the nodes on which a port is published. The default is ingress.
@@ -389,11 +442,11 @@ func (x PublishMode) String() string {
 }
 
 func (PublishMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[6].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[7].Descriptor()
 }
 
 func (PublishMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[6]
+	return &file_swarmnet_v1_objects_proto_enumTypes[7]
 }
 
 func (x PublishMode) Number() protoreflect.EnumNumber {
@@ -402,7 +455,7 @@ func (x PublishMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PublishMode.Descriptor instead.
 func (PublishMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
 }
 
 // UpdateOrder determines the order in which an update replaces a task. The default is stop-first.
@@ -441,11 +494,11 @@ func (x UpdateOrder) String() string {
 }
 
 func (UpdateOrder) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[7].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[8].Descriptor()
 }
 
 func (UpdateOrder) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[7]
+	return &file_swarmnet_v1_objects_proto_enumTypes[8]
 }
 
 func (x UpdateOrder) Number() protoreflect.EnumNumber {
@@ -454,7 +507,7 @@ func (x UpdateOrder) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpdateOrder.Descriptor instead.
 func (UpdateOrder) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 // FailureAction is the reaction of an update to too many failed tasks. The default is pause.
@@ -497,11 +550,11 @@ func (x FailureAction) String() string {
 }
 
 func (FailureAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[8].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[9].Descriptor()
 }
 
 func (FailureAction) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[8]
+	return &file_swarmnet_v1_objects_proto_enumTypes[9]
 }
 
 func (x FailureAction) Number() protoreflect.EnumNumber {
@@ -510,7 +563,7 @@ func (x FailureAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FailureAction.Descriptor instead.
 func (FailureAction) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 // UpdateState is the phase of an update.
@@ -569,11 +622,11 @@ func (x UpdateState) String() string {
 }
 
 func (UpdateState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[9].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[10].Descriptor()
 }
 
 func (UpdateState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[9]
+	return &file_swarmnet_v1_objects_proto_enumTypes[10]
 }
 
 func (x UpdateState) Number() protoreflect.EnumNumber {
@@ -582,7 +635,7 @@ func (x UpdateState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpdateState.Descriptor instead.
 func (UpdateState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 // TaskState is the observed state of a task. The state of a service's task only moves to higher values.
@@ -657,11 +710,11 @@ func (x TaskState) String() string {
 }
 
 func (TaskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[10].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[11].Descriptor()
 }
 
 func (TaskState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[10]
+	return &file_swarmnet_v1_objects_proto_enumTypes[11]
 }
 
 func (x TaskState) Number() protoreflect.EnumNumber {
@@ -670,7 +723,7 @@ func (x TaskState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskState.Descriptor instead.
 func (TaskState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 // DesiredState is the state that the managers request for a task.
@@ -721,11 +774,11 @@ func (x DesiredState) String() string {
 }
 
 func (DesiredState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[11].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[12].Descriptor()
 }
 
 func (DesiredState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[11]
+	return &file_swarmnet_v1_objects_proto_enumTypes[12]
 }
 
 func (x DesiredState) Number() protoreflect.EnumNumber {
@@ -734,7 +787,7 @@ func (x DesiredState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DesiredState.Descriptor instead.
 func (DesiredState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 // RestartCondition determines whether an ended process is restarted. The default is any.
@@ -777,11 +830,11 @@ func (x RestartCondition) String() string {
 }
 
 func (RestartCondition) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[12].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[13].Descriptor()
 }
 
 func (RestartCondition) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[12]
+	return &file_swarmnet_v1_objects_proto_enumTypes[13]
 }
 
 func (x RestartCondition) Number() protoreflect.EnumNumber {
@@ -790,7 +843,7 @@ func (x RestartCondition) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RestartCondition.Descriptor instead.
 func (RestartCondition) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 // HealthState is the result of the health checks of a running process.
@@ -834,11 +887,11 @@ func (x HealthState) String() string {
 }
 
 func (HealthState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[13].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
 }
 
 func (HealthState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[13]
+	return &file_swarmnet_v1_objects_proto_enumTypes[14]
 }
 
 func (x HealthState) Number() protoreflect.EnumNumber {
@@ -847,7 +900,7 @@ func (x HealthState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthState.Descriptor instead.
 func (HealthState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 // PullPolicy says when a node asks a registry for an image.
@@ -891,11 +944,11 @@ func (x PullPolicy) String() string {
 }
 
 func (PullPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[15].Descriptor()
 }
 
 func (PullPolicy) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[14]
+	return &file_swarmnet_v1_objects_proto_enumTypes[15]
 }
 
 func (x PullPolicy) Number() protoreflect.EnumNumber {
@@ -904,7 +957,64 @@ func (x PullPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PullPolicy.Descriptor instead.
 func (PullPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
+}
+
+// NodeLossAction determines what happens to a task whose node is down.
+type NodeLossAction int32
+
+const (
+	// Wait if the task has a volume, and otherwise replace.
+	NodeLossAction_NODE_LOSS_ACTION_UNSPECIFIED NodeLossAction = 0
+	// Start a successor elsewhere, although the task may still run.
+	NodeLossAction_NODE_LOSS_ACTION_REPLACE NodeLossAction = 1
+	// Wait for the node.
+	NodeLossAction_NODE_LOSS_ACTION_WAIT NodeLossAction = 2
+	// The task stops by itself, and is replaced after that.
+	NodeLossAction_NODE_LOSS_ACTION_FENCE NodeLossAction = 3
+)
+
+// Enum value maps for NodeLossAction.
+var (
+	NodeLossAction_name = map[int32]string{
+		0: "NODE_LOSS_ACTION_UNSPECIFIED",
+		1: "NODE_LOSS_ACTION_REPLACE",
+		2: "NODE_LOSS_ACTION_WAIT",
+		3: "NODE_LOSS_ACTION_FENCE",
+	}
+	NodeLossAction_value = map[string]int32{
+		"NODE_LOSS_ACTION_UNSPECIFIED": 0,
+		"NODE_LOSS_ACTION_REPLACE":     1,
+		"NODE_LOSS_ACTION_WAIT":        2,
+		"NODE_LOSS_ACTION_FENCE":       3,
+	}
+)
+
+func (x NodeLossAction) Enum() *NodeLossAction {
+	p := new(NodeLossAction)
+	*p = x
+	return p
+}
+
+func (x NodeLossAction) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NodeLossAction) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
+}
+
+func (NodeLossAction) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[16]
+}
+
+func (x NodeLossAction) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NodeLossAction.Descriptor instead.
+func (NodeLossAction) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 // MountType is the kind of a mount.
@@ -948,11 +1058,11 @@ func (x MountType) String() string {
 }
 
 func (MountType) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[15].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[17].Descriptor()
 }
 
 func (MountType) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[15]
+	return &file_swarmnet_v1_objects_proto_enumTypes[17]
 }
 
 func (x MountType) Number() protoreflect.EnumNumber {
@@ -961,7 +1071,7 @@ func (x MountType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MountType.Descriptor instead.
 func (MountType) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 // NetworkMode determines the network stack of a sandbox. The default is networks.
@@ -1008,11 +1118,11 @@ func (x NetworkMode) String() string {
 }
 
 func (NetworkMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[18].Descriptor()
 }
 
 func (NetworkMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[16]
+	return &file_swarmnet_v1_objects_proto_enumTypes[18]
 }
 
 func (x NetworkMode) Number() protoreflect.EnumNumber {
@@ -1021,7 +1131,7 @@ func (x NetworkMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NetworkMode.Descriptor instead.
 func (NetworkMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
 }
 
 // SandboxState is the state of a sandbox.
@@ -1068,11 +1178,11 @@ func (x SandboxState) String() string {
 }
 
 func (SandboxState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[17].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[19].Descriptor()
 }
 
 func (SandboxState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[17]
+	return &file_swarmnet_v1_objects_proto_enumTypes[19]
 }
 
 func (x SandboxState) Number() protoreflect.EnumNumber {
@@ -1081,7 +1191,7 @@ func (x SandboxState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SandboxState.Descriptor instead.
 func (SandboxState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 // Prefix is an IP subnet, or an address with the prefix length of its subnet.
@@ -1512,7 +1622,11 @@ type NodeStatus struct {
 	// Time at which the node entered the state.
 	Since *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	// Node id of the manager that the node is connected to.
-	Manager       string `protobuf:"bytes,4,opt,name=manager,proto3" json:"manager,omitempty"`
+	Manager string `protobuf:"bytes,4,opt,name=manager,proto3" json:"manager,omitempty"`
+	// Time before which a disconnected node is not marked as down. Absent: ClusterSpec.down_after decides.
+	Awaited *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	// What the node has announced to stop. It holds until the next start of its agent.
+	Stopping      Stopping `protobuf:"varint,6,opt,name=stopping,proto3,enum=swarmnet.v1.Stopping" json:"stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1573,6 +1687,20 @@ func (x *NodeStatus) GetManager() string {
 		return x.Manager
 	}
 	return ""
+}
+
+func (x *NodeStatus) GetAwaited() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetStopping() Stopping {
+	if x != nil {
+		return x.Stopping
+	}
+	return Stopping_STOPPING_UNSPECIFIED
 }
 
 // Node is a host in the cluster.
@@ -2800,7 +2928,9 @@ type ServiceSpec struct {
 	Rollback *UpdateConfig `protobuf:"bytes,10,opt,name=rollback,proto3" json:"rollback,omitempty"`
 	// Policy: at most 1000 service names, addresses and ranges such as "10.1.0.0/16". If there are any, the tasks accept
 	// only these clients and each other. A change replaces no task. Only an update with a mask can empty the list.
-	AllowFrom     []string `protobuf:"bytes,11,rep,name=allow_from,json=allowFrom,proto3" json:"allow_from,omitempty"`
+	AllowFrom []string `protobuf:"bytes,11,rep,name=allow_from,json=allowFrom,proto3" json:"allow_from,omitempty"`
+	// Each task gets the addresses of the task before it in its slot. A change replaces no task.
+	KeepAddresses bool `protobuf:"varint,12,opt,name=keep_addresses,json=keepAddresses,proto3" json:"keep_addresses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2910,6 +3040,13 @@ func (x *ServiceSpec) GetAllowFrom() []string {
 		return x.AllowFrom
 	}
 	return nil
+}
+
+func (x *ServiceSpec) GetKeepAddresses() bool {
+	if x != nil {
+		return x.KeepAddresses
+	}
+	return false
 }
 
 // VIP is the virtual address of a service on a network.
@@ -3899,7 +4036,9 @@ type TaskSpec struct {
 	// From -1000 to 1000. If the node runs out of memory, a process with a high score is killed first.
 	OomScoreAdj int32 `protobuf:"varint,22,opt,name=oom_score_adj,json=oomScoreAdj,proto3" json:"oom_score_adj,omitempty"`
 	// Image to run in. It gives the defaults of env, dir, user and stop_signal. Absent: command runs on the node.
-	Container     *Container `protobuf:"bytes,23,opt,name=container,proto3" json:"container,omitempty"`
+	Container *Container `protobuf:"bytes,23,opt,name=container,proto3" json:"container,omitempty"`
+	// What happens to a service's task if its node is down.
+	NodeLoss      *NodeLossPolicy `protobuf:"bytes,24,opt,name=node_loss,json=nodeLoss,proto3" json:"node_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4095,6 +4234,68 @@ func (x *TaskSpec) GetContainer() *Container {
 	return nil
 }
 
+func (x *TaskSpec) GetNodeLoss() *NodeLossPolicy {
+	if x != nil {
+		return x.NodeLoss
+	}
+	return nil
+}
+
+// NodeLossPolicy has the settings for the loss of a task's node.
+type NodeLossPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reaction of the managers.
+	Action NodeLossAction `protobuf:"varint,1,opt,name=action,proto3,enum=swarmnet.v1.NodeLossAction" json:"action,omitempty"`
+	// Time without managers after which the task stops by itself, from 5 s to 24 h. Only for fence, where it is required.
+	FenceAfter    *durationpb.Duration `protobuf:"bytes,2,opt,name=fence_after,json=fenceAfter,proto3" json:"fence_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeLossPolicy) Reset() {
+	*x = NodeLossPolicy{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeLossPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeLossPolicy) ProtoMessage() {}
+
+func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeLossPolicy.ProtoReflect.Descriptor instead.
+func (*NodeLossPolicy) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *NodeLossPolicy) GetAction() NodeLossAction {
+	if x != nil {
+		return x.Action
+	}
+	return NodeLossAction_NODE_LOSS_ACTION_UNSPECIFIED
+}
+
+func (x *NodeLossPolicy) GetFenceAfter() *durationpb.Duration {
+	if x != nil {
+		return x.FenceAfter
+	}
+	return nil
+}
+
 // Resources is an amount of processor time and memory.
 type Resources struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4108,7 +4309,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4321,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4334,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -4165,7 +4366,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4378,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4391,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -4227,7 +4428,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4440,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4453,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -4284,7 +4485,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4296,7 +4497,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4309,7 +4510,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Ulimit) GetName() string {
@@ -4352,7 +4553,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4364,7 +4565,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4377,7 +4578,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -4440,7 +4641,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4653,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4666,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Mount) GetType() MountType {
@@ -4522,7 +4723,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4534,7 +4735,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4547,7 +4748,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -4608,7 +4809,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4620,7 +4821,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4633,7 +4834,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -4724,14 +4925,16 @@ type Task struct {
 	// Id of the external service that a sandbox has joined. Empty: none.
 	Member string `protobuf:"bytes,17,opt,name=member,proto3" json:"member,omitempty"`
 	// Additional networks to which a user has connected this task alone.
-	Connected     []*NetworkAttachment `protobuf:"bytes,18,rep,name=connected,proto3" json:"connected,omitempty"`
+	Connected []*NetworkAttachment `protobuf:"bytes,18,rep,name=connected,proto3" json:"connected,omitempty"`
+	// A rebalance replaces the task, to get its successor onto another node.
+	Displaced     bool `protobuf:"varint,19,opt,name=displaced,proto3" json:"displaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4743,7 +4946,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4756,7 +4959,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Task) GetId() string {
@@ -4885,6 +5088,168 @@ func (x *Task) GetConnected() []*NetworkAttachment {
 	return nil
 }
 
+func (x *Task) GetDisplaced() bool {
+	if x != nil {
+		return x.Displaced
+	}
+	return false
+}
+
+// Slot has what one slot of a replicated service keeps from one task to the next.
+type Slot struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The service's id, a dot, and the number.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Revisions and times.
+	Meta *Meta `protobuf:"bytes,2,opt,name=meta,proto3" json:"meta,omitempty"`
+	// Service id.
+	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	// Number of the slot, from 1.
+	Number uint32 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
+	// Id of the node with the slot's data. Empty: the next task may run anywhere.
+	Node string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	// The node may have data of the slot.
+	Used bool `protobuf:"varint,6,opt,name=used,proto3" json:"used,omitempty"`
+	// Addresses of the last task, until the next one takes them.
+	Addrs         []*SlotAddr `protobuf:"bytes,7,rep,name=addrs,proto3" json:"addrs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Slot) Reset() {
+	*x = Slot{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Slot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Slot) ProtoMessage() {}
+
+func (x *Slot) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Slot.ProtoReflect.Descriptor instead.
+func (*Slot) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Slot) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Slot) GetMeta() *Meta {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
+func (x *Slot) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Slot) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Slot) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Slot) GetUsed() bool {
+	if x != nil {
+		return x.Used
+	}
+	return false
+}
+
+func (x *Slot) GetAddrs() []*SlotAddr {
+	if x != nil {
+		return x.Addrs
+	}
+	return nil
+}
+
+// SlotAddr is an address that a slot holds.
+type SlotAddr struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Network id.
+	Network string `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
+	// Address with the prefix length of its subnet.
+	Addr          *Prefix `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlotAddr) Reset() {
+	*x = SlotAddr{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlotAddr) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlotAddr) ProtoMessage() {}
+
+func (x *SlotAddr) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
+func (*SlotAddr) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *SlotAddr) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *SlotAddr) GetAddr() *Prefix {
+	if x != nil {
+		return x.Addr
+	}
+	return nil
+}
+
 // AddrPool is a range of addresses from which networks get their subnets.
 type AddrPool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4898,7 +5263,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4910,7 +5275,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4923,7 +5288,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -4967,7 +5332,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4979,7 +5344,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4992,7 +5357,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -5066,7 +5431,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5078,7 +5443,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5091,7 +5456,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -5140,7 +5505,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5517,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5530,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -5237,7 +5602,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5614,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5627,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -5299,7 +5664,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5311,7 +5676,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5324,7 +5689,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -5375,7 +5740,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5387,7 +5752,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5400,7 +5765,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -5455,7 +5820,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5467,7 +5832,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5480,7 +5845,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Cluster) GetId() string {
@@ -5596,7 +5961,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5608,7 +5973,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5621,7 +5986,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Origin) GetFrom() string {
@@ -5678,7 +6043,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5690,7 +6055,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5703,7 +6068,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ClusterView) GetId() string {
@@ -5815,7 +6180,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5827,7 +6192,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5840,7 +6205,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -5935,7 +6300,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5947,7 +6312,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5960,7 +6325,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Sandbox) GetId() string {
@@ -6069,7 +6434,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6081,7 +6446,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6094,7 +6459,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -6139,7 +6504,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6151,7 +6516,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6164,7 +6529,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Claim) GetOwner() string {
@@ -6227,7 +6592,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6239,7 +6604,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6252,7 +6617,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -6298,7 +6663,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6310,7 +6675,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6323,7 +6688,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Difference) GetPart() string {
@@ -6364,7 +6729,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6376,7 +6741,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6389,7 +6754,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -6467,13 +6832,15 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"containerd\x18\x12 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\n" +
 	"containerd\x12&\n" +
 	"\twireguard\x18\x13 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\twireguard\x124\n" +
-	"\x11wireguard_pub_key\x18\x14 \x01(\fB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x0fwireguardPubKey\"\xa0\x01\n" +
+	"\x11wireguard_pub_key\x18\x14 \x01(\fB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x0fwireguardPubKey\"\x95\x02\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
-	"\amanager\x18\x04 \x01(\tR\amanager\"\xf8\x04\n" +
+	"\amanager\x18\x04 \x01(\tR\amanager\x12:\n" +
+	"\aawaited\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x90\xb5\x18\x04R\aawaited\x127\n" +
+	"\bstopping\x18\x06 \x01(\x0e2\x15.swarmnet.v1.StoppingB\x04\x90\xb5\x18\x04R\bstopping\"\xf8\x04\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12)\n" +
@@ -6588,7 +6955,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05order\x18\x03 \x01(\x0e2\x18.swarmnet.v1.UpdateOrderR\x05order\x12A\n" +
 	"\x0efailure_action\x18\x04 \x01(\x0e2\x1a.swarmnet.v1.FailureActionR\rfailureAction\x123\n" +
 	"\amonitor\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amonitor\x12*\n" +
-	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\xc7\x04\n" +
+	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\xf4\x04\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.ServiceSpec.LabelsEntryR\x06labels\x12,\n" +
@@ -6602,7 +6969,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\brollback\x18\n" +
 	" \x01(\v2\x19.swarmnet.v1.UpdateConfigR\brollback\x12#\n" +
 	"\n" +
-	"allow_from\x18\v \x03(\tB\x04\x90\xb5\x18\x03R\tallowFrom\x1a9\n" +
+	"allow_from\x18\v \x03(\tB\x04\x90\xb5\x18\x03R\tallowFrom\x12+\n" +
+	"\x0ekeep_addresses\x18\f \x01(\bB\x04\x90\xb5\x18\x04R\rkeepAddresses\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
@@ -6680,7 +7048,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"entrypoint\x12\x12\n" +
 	"\x04args\x18\x04 \x03(\tR\x04args\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x12\n" +
-	"\x04init\x18\x06 \x01(\bR\x04init\"\xe9\b\n" +
+	"\x04init\x18\x06 \x01(\bR\x04init\"\xa9\t\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x16\n" +
 	"\x03env\x18\x02 \x03(\tB\x04ص\x18\x02R\x03env\x12\x10\n" +
@@ -6708,13 +7076,18 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"privileges\x120\n" +
 	"\x06mounts\x18\x15 \x03(\v2\x12.swarmnet.v1.MountB\x04\x90\xb5\x18\x03R\x06mounts\x12(\n" +
 	"\room_score_adj\x18\x16 \x01(\x05B\x04\x90\xb5\x18\x03R\voomScoreAdj\x12:\n" +
-	"\tcontainer\x18\x17 \x01(\v2\x16.swarmnet.v1.ContainerB\x04\x90\xb5\x18\x03R\tcontainer\x1a9\n" +
+	"\tcontainer\x18\x17 \x01(\v2\x16.swarmnet.v1.ContainerB\x04\x90\xb5\x18\x03R\tcontainer\x12>\n" +
+	"\tnode_loss\x18\x18 \x01(\v2\x1b.swarmnet.v1.NodeLossPolicyB\x04\x90\xb5\x18\x04R\bnodeLoss\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSysctlsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"K\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
+	"\x0eNodeLossPolicy\x123\n" +
+	"\x06action\x18\x01 \x01(\x0e2\x1b.swarmnet.v1.NodeLossActionR\x06action\x12:\n" +
+	"\vfence_after\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"fenceAfter\"K\n" +
 	"\tResources\x12\x1b\n" +
 	"\tnano_cpus\x18\x01 \x01(\x04R\bnanoCpus\x12!\n" +
 	"\fmemory_bytes\x18\x02 \x01(\x04R\vmemoryBytes\"\\\n" +
@@ -6756,7 +7129,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03err\x18\x04 \x01(\tR\x03err\x12\x1b\n" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
-	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xbd\x05\n" +
+	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xe5\x05\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -6778,7 +7151,19 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"balancedAt\x12\x12\n" +
 	"\x04note\x18\x10 \x01(\tR\x04note\x12\x16\n" +
 	"\x06member\x18\x11 \x01(\tR\x06member\x12<\n" +
-	"\tconnected\x18\x12 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\tconnected\"G\n" +
+	"\tconnected\x18\x12 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\tconnected\x12&\n" +
+	"\tdisplaced\x18\x13 \x01(\bB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tdisplaced\"\xc4\x01\n" +
+	"\x04Slot\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
+	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x16\n" +
+	"\x06number\x18\x04 \x01(\rR\x06number\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\x12\x12\n" +
+	"\x04used\x18\x06 \x01(\bR\x04used\x12+\n" +
+	"\x05addrs\x18\a \x03(\v2\x15.swarmnet.v1.SlotAddrR\x05addrs\"M\n" +
+	"\bSlotAddr\x12\x18\n" +
+	"\anetwork\x18\x01 \x01(\tR\anetwork\x12'\n" +
+	"\x04addr\x18\x02 \x01(\v2\x13.swarmnet.v1.PrefixR\x04addr\"G\n" +
 	"\bAddrPool\x12'\n" +
 	"\x04base\x18\x01 \x01(\v2\x13.swarmnet.v1.PrefixR\x04base\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\rR\x04size\"\xc5\x03\n" +
@@ -6933,7 +7318,11 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x12NODE_STATE_UNKNOWN\x10\x01\x12\x14\n" +
 	"\x10NODE_STATE_READY\x10\x02\x12\x1b\n" +
 	"\x17NODE_STATE_DISCONNECTED\x10\x03\x12\x13\n" +
-	"\x0fNODE_STATE_DOWN\x10\x04*|\n" +
+	"\x0fNODE_STATE_DOWN\x10\x04*L\n" +
+	"\bStopping\x12\x18\n" +
+	"\x14STOPPING_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fSTOPPING_DAEMON\x10\x01\x12\x11\n" +
+	"\rSTOPPING_HOST\x10\x02*|\n" +
 	"\vServiceMode\x12\x1c\n" +
 	"\x18SERVICE_MODE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17SERVICE_MODE_REPLICATED\x10\x01\x12\x17\n" +
@@ -7006,7 +7395,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x17PULL_POLICY_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13PULL_POLICY_MISSING\x10\x01\x12\x16\n" +
 	"\x12PULL_POLICY_ALWAYS\x10\x02\x12\x15\n" +
-	"\x11PULL_POLICY_NEVER\x10\x03*i\n" +
+	"\x11PULL_POLICY_NEVER\x10\x03*\x87\x01\n" +
+	"\x0eNodeLossAction\x12 \n" +
+	"\x1cNODE_LOSS_ACTION_UNSPECIFIED\x10\x00\x12\x1c\n" +
+	"\x18NODE_LOSS_ACTION_REPLACE\x10\x01\x12\x19\n" +
+	"\x15NODE_LOSS_ACTION_WAIT\x10\x02\x12\x1a\n" +
+	"\x16NODE_LOSS_ACTION_FENCE\x10\x03*i\n" +
 	"\tMountType\x12\x1a\n" +
 	"\x16MOUNT_TYPE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10MOUNT_TYPE_TMPFS\x10\x01\x12\x13\n" +
@@ -7037,240 +7431,253 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_objects_proto_rawDescData
 }
 
-var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 20)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
 	(NodeState)(0),                // 2: swarmnet.v1.NodeState
-	(ServiceMode)(0),              // 3: swarmnet.v1.ServiceMode
-	(EndpointMode)(0),             // 4: swarmnet.v1.EndpointMode
-	(Protocol)(0),                 // 5: swarmnet.v1.Protocol
-	(PublishMode)(0),              // 6: swarmnet.v1.PublishMode
-	(UpdateOrder)(0),              // 7: swarmnet.v1.UpdateOrder
-	(FailureAction)(0),            // 8: swarmnet.v1.FailureAction
-	(UpdateState)(0),              // 9: swarmnet.v1.UpdateState
-	(TaskState)(0),                // 10: swarmnet.v1.TaskState
-	(DesiredState)(0),             // 11: swarmnet.v1.DesiredState
-	(RestartCondition)(0),         // 12: swarmnet.v1.RestartCondition
-	(HealthState)(0),              // 13: swarmnet.v1.HealthState
-	(PullPolicy)(0),               // 14: swarmnet.v1.PullPolicy
-	(MountType)(0),                // 15: swarmnet.v1.MountType
-	(NetworkMode)(0),              // 16: swarmnet.v1.NetworkMode
-	(SandboxState)(0),             // 17: swarmnet.v1.SandboxState
-	(*Prefix)(nil),                // 18: swarmnet.v1.Prefix
-	(*Meta)(nil),                  // 19: swarmnet.v1.Meta
-	(*NodeSpec)(nil),              // 20: swarmnet.v1.NodeSpec
-	(*NodeDescription)(nil),       // 21: swarmnet.v1.NodeDescription
-	(*NodeStatus)(nil),            // 22: swarmnet.v1.NodeStatus
-	(*Node)(nil),                  // 23: swarmnet.v1.Node
-	(*PartFailure)(nil),           // 24: swarmnet.v1.PartFailure
-	(*DegradedPort)(nil),          // 25: swarmnet.v1.DegradedPort
-	(*IPAMConfig)(nil),            // 26: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 27: swarmnet.v1.NetworkSpec
-	(*Subnet)(nil),                // 28: swarmnet.v1.Subnet
-	(*Network)(nil),               // 29: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 30: swarmnet.v1.Endpoint
-	(*PeerEndpoint)(nil),          // 31: swarmnet.v1.PeerEndpoint
-	(*PortSpec)(nil),              // 32: swarmnet.v1.PortSpec
-	(*NetworkAttachment)(nil),     // 33: swarmnet.v1.NetworkAttachment
-	(*UpdateConfig)(nil),          // 34: swarmnet.v1.UpdateConfig
-	(*ServiceSpec)(nil),           // 35: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 36: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 37: swarmnet.v1.UpdateStatus
-	(*Service)(nil),               // 38: swarmnet.v1.Service
-	(*ServiceStatus)(nil),         // 39: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 40: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 41: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 42: swarmnet.v1.HealthCheck
-	(*DNSConfig)(nil),             // 43: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 44: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 45: swarmnet.v1.Placement
-	(*Container)(nil),             // 46: swarmnet.v1.Container
-	(*TaskSpec)(nil),              // 47: swarmnet.v1.TaskSpec
-	(*Resources)(nil),             // 48: swarmnet.v1.Resources
-	(*Limits)(nil),                // 49: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 50: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 51: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 52: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 53: swarmnet.v1.Mount
-	(*TmpfsOptions)(nil),          // 54: swarmnet.v1.TmpfsOptions
-	(*TaskStatus)(nil),            // 55: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 56: swarmnet.v1.Task
-	(*AddrPool)(nil),              // 57: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 58: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 59: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 60: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 61: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 62: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 63: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 64: swarmnet.v1.Cluster
-	(*Origin)(nil),                // 65: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 66: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 67: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 68: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 69: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 70: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 71: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 72: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 73: swarmnet.v1.Encryption
-	nil,                           // 74: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 75: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 76: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 77: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 78: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 79: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 80: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 81: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 82: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 83: google.protobuf.Duration
+	(Stopping)(0),                 // 3: swarmnet.v1.Stopping
+	(ServiceMode)(0),              // 4: swarmnet.v1.ServiceMode
+	(EndpointMode)(0),             // 5: swarmnet.v1.EndpointMode
+	(Protocol)(0),                 // 6: swarmnet.v1.Protocol
+	(PublishMode)(0),              // 7: swarmnet.v1.PublishMode
+	(UpdateOrder)(0),              // 8: swarmnet.v1.UpdateOrder
+	(FailureAction)(0),            // 9: swarmnet.v1.FailureAction
+	(UpdateState)(0),              // 10: swarmnet.v1.UpdateState
+	(TaskState)(0),                // 11: swarmnet.v1.TaskState
+	(DesiredState)(0),             // 12: swarmnet.v1.DesiredState
+	(RestartCondition)(0),         // 13: swarmnet.v1.RestartCondition
+	(HealthState)(0),              // 14: swarmnet.v1.HealthState
+	(PullPolicy)(0),               // 15: swarmnet.v1.PullPolicy
+	(NodeLossAction)(0),           // 16: swarmnet.v1.NodeLossAction
+	(MountType)(0),                // 17: swarmnet.v1.MountType
+	(NetworkMode)(0),              // 18: swarmnet.v1.NetworkMode
+	(SandboxState)(0),             // 19: swarmnet.v1.SandboxState
+	(*Prefix)(nil),                // 20: swarmnet.v1.Prefix
+	(*Meta)(nil),                  // 21: swarmnet.v1.Meta
+	(*NodeSpec)(nil),              // 22: swarmnet.v1.NodeSpec
+	(*NodeDescription)(nil),       // 23: swarmnet.v1.NodeDescription
+	(*NodeStatus)(nil),            // 24: swarmnet.v1.NodeStatus
+	(*Node)(nil),                  // 25: swarmnet.v1.Node
+	(*PartFailure)(nil),           // 26: swarmnet.v1.PartFailure
+	(*DegradedPort)(nil),          // 27: swarmnet.v1.DegradedPort
+	(*IPAMConfig)(nil),            // 28: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 29: swarmnet.v1.NetworkSpec
+	(*Subnet)(nil),                // 30: swarmnet.v1.Subnet
+	(*Network)(nil),               // 31: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 32: swarmnet.v1.Endpoint
+	(*PeerEndpoint)(nil),          // 33: swarmnet.v1.PeerEndpoint
+	(*PortSpec)(nil),              // 34: swarmnet.v1.PortSpec
+	(*NetworkAttachment)(nil),     // 35: swarmnet.v1.NetworkAttachment
+	(*UpdateConfig)(nil),          // 36: swarmnet.v1.UpdateConfig
+	(*ServiceSpec)(nil),           // 37: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 38: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 39: swarmnet.v1.UpdateStatus
+	(*Service)(nil),               // 40: swarmnet.v1.Service
+	(*ServiceStatus)(nil),         // 41: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 42: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 43: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 44: swarmnet.v1.HealthCheck
+	(*DNSConfig)(nil),             // 45: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 46: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 47: swarmnet.v1.Placement
+	(*Container)(nil),             // 48: swarmnet.v1.Container
+	(*TaskSpec)(nil),              // 49: swarmnet.v1.TaskSpec
+	(*NodeLossPolicy)(nil),        // 50: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 51: swarmnet.v1.Resources
+	(*Limits)(nil),                // 52: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 53: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 54: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 55: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 56: swarmnet.v1.Mount
+	(*TmpfsOptions)(nil),          // 57: swarmnet.v1.TmpfsOptions
+	(*TaskStatus)(nil),            // 58: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 59: swarmnet.v1.Task
+	(*Slot)(nil),                  // 60: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 61: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 62: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 63: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 64: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 65: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 66: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 67: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 68: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 69: swarmnet.v1.Cluster
+	(*Origin)(nil),                // 70: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 71: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 72: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 73: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 74: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 75: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 76: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 77: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 78: swarmnet.v1.Encryption
+	nil,                           // 79: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 80: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 81: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 82: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 83: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 84: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 85: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 86: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 87: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 88: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	82,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	82,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	74,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	87,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	87,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	79,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
-	18,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	48,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	20,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
+	51,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	82,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	19,  // 9: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
-	20,  // 10: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
-	21,  // 11: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
-	22,  // 12: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
-	0,   // 13: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
-	18,  // 14: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	25,  // 15: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	24,  // 16: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	5,   // 17: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	18,  // 18: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	18,  // 19: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	75,  // 20: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	76,  // 21: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	77,  // 22: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	26,  // 23: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	18,  // 24: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	18,  // 25: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	78,  // 26: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	19,  // 27: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	27,  // 28: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	28,  // 29: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	19,  // 30: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	18,  // 31: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	43,  // 32: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	30,  // 33: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	11,  // 34: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	10,  // 35: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	5,   // 36: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	6,   // 37: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	83,  // 38: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	7,   // 39: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	8,   // 40: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	83,  // 41: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	79,  // 42: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
-	3,   // 43: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	47,  // 44: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	33,  // 45: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	4,   // 46: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	32,  // 47: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	34,  // 48: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	34,  // 49: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	9,   // 50: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	82,  // 51: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	82,  // 52: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	19,  // 53: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	35,  // 54: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	35,  // 55: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	36,  // 56: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	32,  // 57: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	37,  // 58: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	39,  // 59: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	40,  // 60: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	10,  // 61: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	12,  // 62: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	83,  // 63: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	83,  // 64: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	83,  // 65: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	83,  // 66: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	83,  // 67: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	14,  // 68: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	80,  // 69: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	43,  // 70: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	44,  // 71: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	41,  // 72: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	45,  // 73: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	42,  // 74: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	83,  // 75: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	50,  // 76: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	51,  // 77: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	81,  // 78: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	52,  // 79: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	53,  // 80: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	46,  // 81: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	49,  // 82: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	48,  // 83: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	15,  // 84: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	54,  // 85: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	10,  // 86: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	82,  // 87: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	13,  // 88: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	19,  // 89: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	47,  // 90: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	33,  // 91: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	32,  // 92: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	11,  // 93: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	55,  // 94: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	82,  // 95: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	82,  // 96: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	33,  // 97: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	18,  // 98: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	57,  // 99: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	83,  // 100: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	83,  // 101: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	83,  // 102: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	83,  // 103: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	73,  // 104: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 105: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 106: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	82,  // 107: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	82,  // 108: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	63,  // 109: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	19,  // 110: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	58,  // 111: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	59,  // 112: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	61,  // 113: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	82,  // 114: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	60,  // 115: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	62,  // 116: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	61,  // 117: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	83,  // 118: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	29,  // 119: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	73,  // 120: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	18,  // 121: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	47,  // 122: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	16,  // 123: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	33,  // 124: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	32,  // 125: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	19,  // 126: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	67,  // 127: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	30,  // 128: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	32,  // 129: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	17,  // 130: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	55,  // 131: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	82,  // 132: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	82,  // 133: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	69,  // 134: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	70,  // 135: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	32,  // 136: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	72,  // 137: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	24,  // 138: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	83,  // 139: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	140, // [140:140] is the sub-list for method output_type
-	140, // [140:140] is the sub-list for method input_type
-	140, // [140:140] is the sub-list for extension type_name
-	140, // [140:140] is the sub-list for extension extendee
-	0,   // [0:140] is the sub-list for field type_name
+	87,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	87,  // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
+	21,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
+	22,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
+	23,  // 13: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
+	24,  // 14: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
+	0,   // 15: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
+	20,  // 16: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
+	27,  // 17: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	26,  // 18: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	6,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
+	20,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	20,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	80,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	81,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	82,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	28,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	20,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	20,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	83,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	21,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	29,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	30,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	21,  // 32: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	20,  // 33: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	45,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	32,  // 35: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	12,  // 36: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	11,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	6,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	7,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	88,  // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	8,   // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	9,   // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	88,  // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	84,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	4,   // 45: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
+	49,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	35,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	5,   // 48: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
+	34,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	36,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	36,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	10,  // 52: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	87,  // 53: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	87,  // 54: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	21,  // 55: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	37,  // 56: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	37,  // 57: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	38,  // 58: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	34,  // 59: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	39,  // 60: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	41,  // 61: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	42,  // 62: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	11,  // 63: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	13,  // 64: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	88,  // 65: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	88,  // 66: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	88,  // 67: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	88,  // 68: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	88,  // 69: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	15,  // 70: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	85,  // 71: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	45,  // 72: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	46,  // 73: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	43,  // 74: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	47,  // 75: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	44,  // 76: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	88,  // 77: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	53,  // 78: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	54,  // 79: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	86,  // 80: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	55,  // 81: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	56,  // 82: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	48,  // 83: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	50,  // 84: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	16,  // 85: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	88,  // 86: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	52,  // 87: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	51,  // 88: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	17,  // 89: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	57,  // 90: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	11,  // 91: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	87,  // 92: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	14,  // 93: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	21,  // 94: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	49,  // 95: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	35,  // 96: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	34,  // 97: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	12,  // 98: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	58,  // 99: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	87,  // 100: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	87,  // 101: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	35,  // 102: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	21,  // 103: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	61,  // 104: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	20,  // 105: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	20,  // 106: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	62,  // 107: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	88,  // 108: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	88,  // 109: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	88,  // 110: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	88,  // 111: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	78,  // 112: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 113: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 114: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	87,  // 115: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	87,  // 116: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	68,  // 117: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	21,  // 118: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	63,  // 119: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	64,  // 120: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	66,  // 121: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	87,  // 122: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	65,  // 123: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	67,  // 124: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	66,  // 125: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	88,  // 126: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	31,  // 127: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	78,  // 128: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	20,  // 129: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	49,  // 130: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	18,  // 131: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	35,  // 132: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	34,  // 133: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	21,  // 134: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	72,  // 135: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	32,  // 136: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	34,  // 137: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	19,  // 138: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	58,  // 139: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	87,  // 140: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	87,  // 141: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	74,  // 142: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	75,  // 143: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	34,  // 144: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	77,  // 145: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	26,  // 146: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	88,  // 147: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	148, // [148:148] is the sub-list for method output_type
+	148, // [148:148] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -7280,7 +7687,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[34].OneofWrappers = []any{
+	file_swarmnet_v1_objects_proto_msgTypes[35].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),
 	}
 	type x struct{}
@@ -7288,8 +7695,8 @@ func file_swarmnet_v1_objects_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
-			NumEnums:      18,
-			NumMessages:   64,
+			NumEnums:      20,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

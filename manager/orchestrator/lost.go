@@ -1,0 +1,84 @@
+package orchestrator
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// A task is lost while its node is down. It keeps its state and its addresses, because it may still run. It is given
+// up only when something else has taken its place, or when it should stop anyway.
+
+const (
+	// fenceMargin covers the time that a killed task needs to end, and clocks that run at different rates.
+	fenceMargin = 2 * time.Second
+	// reportTime is the time in which a node that has returned reports the tasks that it no longer has.
+	reportTime = 2 * time.Second
+)
+
+func (p *planner) lost(t swarmnet.Task) bool { return p.d.View().Lost(t) }
+
+func (p *planner) giveUp(t swarmnet.Task) {
+	n, _ := p.d.View().Node(t.Node)
+	p.d.Do(state.GiveUpTask{Task: t.ID, Since: n.Status.Since})
+}
+
+// fenced reports whether a task has certainly stopped by itself, if no manager has answered its node after since. The
+// clock of an earlier leader may have been behind, so the time counts from the start of this term at the earliest.
+func (p *planner) fenced(t swarmnet.Task, since time.Time) bool {
+	if p.leaderSince.After(since) {
+		since = p.leaderSince
+	}
+	grace := cmp.Or(t.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+	return p.reached(since.Add(t.Spec.NodeLoss.FenceAfter + fenceMargin).Add(grace))
+}
+
+// giveUpLost gives up the lost tasks of a slot that need not be waited for. removed means that the slot is not needed.
+func (s *service) giveUpLost(sl *slot, removed bool) {
+	for i, t := range sl.tasks {
+		if !s.lost(t) {
+			continue
+		}
+		up := removed
+		switch t.Spec.OnNodeLoss() {
+		case swarmnet.NodeLossFence:
+			n, _ := s.d.View().Node(t.Node)
+			up = s.fenced(t, n.Status.Since)
+		case swarmnet.NodeLossReplace:
+			// The successor of a task with data or with kept addresses cannot be taken back.
+			up = up || t.Desired > swarmnet.DesireRunning || s.Spec.KeepAddresses ||
+				slices.ContainsFunc(sl.tasks[i+1:], func(next swarmnet.Task) bool {
+					placed := t.Spec.HasData() && next.Status.State >= swarmnet.TaskAssigned
+					return next.Wanted() && (placed || next.Status.State == swarmnet.TaskRunning)
+				})
+		}
+		if up {
+			s.giveUp(t)
+			sl.tasks[i], _ = s.d.View().Task(t.ID)
+		}
+	}
+}
+
+// replaceable reports whether a task is lost, and its slot gets another task meanwhile.
+func (s *service) replaceable(t swarmnet.Task) bool {
+	return t.Spec.OnNodeLoss() == swarmnet.NodeLossReplace && t.Spec.Restart.Condition != swarmnet.RestartNone &&
+		s.lost(t)
+}
+
+// choose returns the task to keep, if a slot has two with the current spec. This happens if a node returns after its
+// task has got a successor. If it is too early to tell, it returns false.
+func (s *service) choose(older, newer swarmnet.Task) (swarmnet.Task, bool) {
+	switch {
+	case older.Status.State.Terminal() || s.drained(older):
+		return newer, true
+	case newer.Status.State == swarmnet.TaskRunning:
+		return newer, s.serves(newer)
+	case newer.Status.State < swarmnet.TaskAssigned || newer.Status.State.Terminal():
+		return older, true
+	}
+	n, _ := s.d.View().Node(older.Node)
+	return older, s.reached(n.Status.Since.Add(reportTime))
+}

@@ -1,0 +1,172 @@
+package state
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Slot returns the record of a slot. If there is none, it returns an empty one and false.
+func (s *State) Slot(service swarmnet.ServiceID, number uint32) (swarmnet.Slot, bool) {
+	id := swarmnet.SlotID(service, number)
+	if sl, ok := value(&s.slots, id); ok {
+		return sl, true
+	}
+	return swarmnet.Slot{ID: id, Service: service, Number: number}, false
+}
+
+// Slots iterates over the records of a service's slots, in the order of their ids.
+func (s *State) Slots(service swarmnet.ServiceID) iter.Seq[swarmnet.Slot] {
+	return func(yield func(swarmnet.Slot) bool) {
+		for _, it := range s.slots.prefix(string(service) + ".") {
+			if !yield(it.v) {
+				return
+			}
+		}
+	}
+}
+
+func (s *State) slotName(sl swarmnet.Slot) string {
+	v, _ := s.Service(sl.Service)
+	return v.Spec.Name + "." + strconv.Itoa(int(sl.Number))
+}
+
+// recordHome follows a task with data from its assignment on, and records its node as that of its slot.
+func (x *tx) recordHome(t swarmnet.Task) {
+	if x.s.Level() < swarmnet.SlotLevel || t.Slot == 0 || !t.Spec.HasData() {
+		return
+	}
+	sl, _ := x.s.Slot(t.Service, t.Slot)
+	switch state := t.Status.State; {
+	case state == swarmnet.TaskAssigned && sl.Node != t.Node:
+		sl.Node, sl.Used = t.Node, false
+	case sl.Node != t.Node || sl.Used || state < swarmnet.TaskRunning:
+		return
+	case state != swarmnet.TaskRejected:
+		sl.Used = true
+	case x.s.slotHas(t, func(o swarmnet.Task) bool { return o.Node == t.Node }):
+		return
+	default:
+		sl.Node = ""
+	}
+	put(x, sl)
+}
+
+// slotHas reports whether another task of t's slot has not ended and meets a condition.
+func (s *State) slotHas(t swarmnet.Task, is func(swarmnet.Task) bool) bool {
+	for o := range s.TasksBySlot(t.Service, t.Slot) {
+		if o.ID != t.ID && !o.Status.State.Terminal() && is(o) {
+			return true
+		}
+	}
+	return false
+}
+
+// recordHomes lets the slots from before swarmnet.SlotLevel stay where their tasks have last run.
+func (x *tx) recordHomes() {
+	for _, v := range slices.Collect(x.s.Services()) {
+		for _, t := range slices.Collect(x.s.TasksByService(v.ID)) { // the newest of a slot is the last
+			if t.Slot != 0 && t.Node != "" && t.Spec.HasData() && t.Status.State != swarmnet.TaskRejected {
+				sl, _ := x.s.Slot(t.Service, t.Slot)
+				sl.Node, sl.Used = t.Node, true
+				put(x, sl)
+			}
+		}
+	}
+}
+
+// keepAddresses lets a slot hold the addresses of its last task, whose endpoints were just removed.
+func (x *tx) keepAddresses(t swarmnet.Task, endpoints []swarmnet.Endpoint) {
+	v, _ := x.s.Service(t.Service)
+	if !v.Spec.KeepAddresses || t.Slot == 0 || len(endpoints) == 0 || x.s.AddressesTaken(t) {
+		return
+	}
+	sl, _ := x.s.Slot(t.Service, t.Slot)
+	sl.Addrs = nil
+	for _, e := range endpoints {
+		for _, p := range e.Addrs {
+			if v.On(e.Network) {
+				sl.Addrs = append(sl.Addrs, swarmnet.SlotAddr{Network: e.Network, Addr: p})
+			}
+		}
+	}
+	put(x, sl)
+}
+
+// AddressesTaken reports whether another task of t's slot has its endpoints.
+func (s *State) AddressesTaken(t swarmnet.Task) bool {
+	return s.slotHas(t, func(o swarmnet.Task) bool { return o.Status.State > swarmnet.TaskNew })
+}
+
+// freeAddresses frees the addresses that a slot holds, except on the networks that keep accepts.
+func (x *tx) freeAddresses(sl swarmnet.Slot, keep func(swarmnet.NetworkID) bool) {
+	left := slices.DeleteFunc(slices.Clone(sl.Addrs), func(a swarmnet.SlotAddr) bool { return !keep(a.Network) })
+	if len(left) < len(sl.Addrs) {
+		sl.Addrs = left
+		put(x, sl)
+	}
+}
+
+func (c ReleaseSlot) apply(x *tx) *Rejection {
+	v, r := x.liveService(c.Service)
+	if r == nil && c.Node != "" {
+		_, r = x.node(c.Node)
+	}
+	if r != nil {
+		return r
+	}
+	sl, recorded := x.s.Slot(c.Service, c.Slot)
+	name := x.s.slotName(sl)
+	var away []swarmnet.Task
+	for t := range x.s.TasksBySlot(c.Service, c.Slot) {
+		if t.Status.State < swarmnet.TaskAssigned || t.Status.State.Terminal() || t.Slot == 0 {
+			continue
+		}
+		switch n, _ := x.s.Node(t.Node); {
+		case n.Status.State == swarmnet.NodeReady && t.Desired == swarmnet.DesireReady && len(away) > 0:
+		case n.Status.State == swarmnet.NodeReady:
+			return reject(FailedPrecondition, "%s still has a task on %s: drain that node, or scale the service down",
+				name, n.Name()).about(v)
+		case t.Spec.OnNodeLoss() == swarmnet.NodeLossFence:
+			return reject(FailedPrecondition, "%s is fenced: it moves by itself as soon as that is safe", name).about(v)
+		default:
+			away = append(away, t)
+		}
+	}
+	if !recorded && len(away) == 0 {
+		return reject(FailedPrecondition, "%s waits for no node: `swarmnet service ps %s` shows the slots",
+			name, v.Spec.Name).about(v)
+	}
+	for _, t := range away {
+		x.giveUp(t, "its slot was released")
+	}
+	sl, _ = x.s.Slot(c.Service, c.Slot) // it may hold addresses now
+	sl.Node, sl.Used = c.Node, c.Node != ""
+	put(x, sl)
+	return nil
+}
+
+// Rebalancing is the message of a rollout that RebalanceService has begun.
+const Rebalancing = "rebalance in progress"
+
+func (c RebalanceService) apply(x *tx) *Rejection {
+	v, r := x.liveService(c.ID)
+	if r != nil {
+		return r
+	}
+	if !v.Update.Settled() {
+		return reject(FailedPrecondition, "service %s has an update that has not ended", v.Spec.Name).about(v)
+	}
+	for _, id := range c.Tasks {
+		if t, ok := x.s.Task(id); ok && t.Service == v.ID && t.Wanted() {
+			t.Displaced = true
+			put(x, t)
+		}
+	}
+	v.Update = swarmnet.UpdateStatus{State: swarmnet.UpdateRunning, Started: x.m.At, Message: Rebalancing}
+	v.SpecVersion++ // so that a slot may have the task and its successor
+	put(x, v)
+	return nil
+}

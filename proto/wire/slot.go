@@ -1,0 +1,46 @@
+package wire
+
+import (
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// SlotToProto converts a slot.
+func SlotToProto(s swarmnet.Slot) *pb.Slot {
+	return &pb.Slot{
+		Id: s.ID, Meta: metaTo(s.Meta), Service: string(s.Service), Number: s.Number,
+		Node: string(s.Node), Used: s.Used,
+		Addrs: each(s.Addrs, func(a swarmnet.SlotAddr) *pb.SlotAddr {
+			return &pb.SlotAddr{Network: string(a.Network), Addr: prefixTo(a.Addr)}
+		}),
+	}
+}
+
+// SlotFromProto converts a slot.
+func SlotFromProto(m *pb.Slot) (swarmnet.Slot, error) { return decode((*decoder).slot, m) }
+
+func (d *decoder) slot(m *pb.Slot) swarmnet.Slot {
+	return swarmnet.Slot{
+		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Service: swarmnet.ServiceID(m.GetService()), Number: m.GetNumber(),
+		Node: swarmnet.NodeID(m.GetNode()), Used: m.GetUsed(),
+		Addrs: each(m.GetAddrs(), func(a *pb.SlotAddr) swarmnet.SlotAddr {
+			addr := d.prefix("slot.addr", a.GetAddr())
+			return swarmnet.SlotAddr{Network: swarmnet.NetworkID(a.GetNetwork()), Addr: addr}
+		}),
+	}
+}
+
+// nodeLossTo returns nil for the default, as lower feature levels store it.
+func nodeLossTo(p swarmnet.NodeLossPolicy) *pb.NodeLossPolicy {
+	if p == (swarmnet.NodeLossPolicy{}) {
+		return nil
+	}
+	return &pb.NodeLossPolicy{Action: pb.NodeLossAction(p.Action), FenceAfter: durationTo(p.FenceAfter)}
+}
+
+func (d *decoder) nodeLoss(m *pb.NodeLossPolicy) swarmnet.NodeLossPolicy {
+	return swarmnet.NodeLossPolicy{
+		Action:     enumFrom(d, "node loss action", m.GetAction()+1, swarmnet.NodeLossFence),
+		FenceAfter: d.duration("node_loss.fence_after", m.GetFenceAfter()),
+	}
+}

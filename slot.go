@@ -1,0 +1,126 @@
+package swarmnet
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Slot has what one slot of a replicated service keeps from one task to the next. It exists only if the tasks have data
+// on their node, or keep their addresses. It outlasts scaling down, and goes with its service.
+type Slot struct {
+	ID      string // see SlotID
+	Meta    Meta
+	Service ServiceID
+	Number  uint32
+	// Node has the slot's data. If it is empty, the next task may run anywhere.
+	Node NodeID
+	// Used is set if Node may have data of the slot. Until then, a task that the node rejects frees the slot.
+	Used bool
+	// Addrs are the addresses of the last task, until the next one takes them.
+	Addrs []SlotAddr
+}
+
+// AwaitsAddresses is the message of a task that gets the addresses of its predecessor when that has ended.
+const AwaitsAddresses = "waiting for the addresses of the task before it"
+
+// SlotAddr is an address that a slot holds.
+type SlotAddr struct {
+	Network NetworkID
+	Addr    netip.Prefix
+}
+
+// SlotID returns the id of a slot.
+func SlotID(service ServiceID, number uint32) string { return fmt.Sprintf("%s.%d", service, number) }
+
+// NodeLossAction determines what happens to a task whose node is down.
+type NodeLossAction uint8
+
+const (
+	NodeLossDefault NodeLossAction = iota // wait if the task has a volume, and otherwise replace
+	NodeLossReplace                       // start a successor elsewhere, although the task may still run
+	NodeLossWait                          // wait for the node
+	NodeLossFence                         // the task stops by itself, and is replaced after that
+)
+
+// These are the default and the least value of NodeLossPolicy.FenceAfter.
+const (
+	DefaultFenceAfter = 30 * time.Second
+	MinFenceAfter     = 5 * time.Second
+)
+
+// NodeLossPolicy has the settings for the loss of a task's node.
+type NodeLossPolicy struct {
+	Action NodeLossAction
+	// FenceAfter is the time without managers after which the task stops by itself. Only NodeLossFence has it.
+	FenceAfter time.Duration
+}
+
+func (p NodeLossPolicy) validate() error {
+	switch {
+	case p.Action > NodeLossFence:
+		return fmt.Errorf("the action %s for a lost node does not exist: replace, wait and fence do", p.Action)
+	case p.Action != NodeLossFence && p.FenceAfter != 0:
+		return errors.New("only a fenced task stops by itself: add --on-node-loss fence, or leave --fence-after out")
+	case p.Action == NodeLossFence && (p.FenceAfter < MinFenceAfter || p.FenceAfter > 24*time.Hour):
+		return fmt.Errorf("a task cannot be fenced after %s: %s to 24h is possible", p.FenceAfter, MinFenceAfter)
+	}
+	return nil
+}
+
+// OnNodeLoss returns the action for a lost node, which is never NodeLossDefault.
+func (t TaskSpec) OnNodeLoss() NodeLossAction {
+	switch {
+	case t.NodeLoss.Action != NodeLossDefault:
+		return t.NodeLoss.Action
+	case slices.ContainsFunc(t.Mounts, func(m Mount) bool { return m.Type == MountVolume }):
+		return NodeLossWait
+	}
+	return NodeLossReplace
+}
+
+// HasData reports whether the task has a volume or a writable bind mount. Its slot keeps its node while that is usable.
+func (t TaskSpec) HasData() bool {
+	return slices.ContainsFunc(t.Mounts, func(m Mount) bool {
+		return m.Type == MountVolume || m.Type == MountBind && !m.ReadOnly
+	})
+}
+
+// Pinned reports whether the task's slot keeps its node even if that is not usable.
+func (t TaskSpec) Pinned() bool { return t.HasData() && t.OnNodeLoss() == NodeLossWait }
+
+// WritableVolumes returns the names of the volumes that the task may change.
+func (t TaskSpec) WritableVolumes() (names []string) {
+	for _, m := range t.Mounts {
+		if m.Type == MountVolume && !m.ReadOnly {
+			names = append(names, m.Source)
+		}
+	}
+	return names
+}
+
+// SlotName returns SERVICE.SLOT.
+func (t Task) SlotName() string { return fmt.Sprintf("%s.%d", t.ServiceName, t.Slot) }
+
+// WhyLost explains what happens to a task whose node is down.
+func (t Task) WhyLost(node string) string {
+	switch {
+	case t.Slot == 0 || t.Spec.OnNodeLoss() == NodeLossReplace:
+		return "node " + node + " is down"
+	case t.Spec.OnNodeLoss() == NodeLossFence:
+		return fmt.Sprintf("node %s is down: the task is replaced after %s and its grace period",
+			node, t.Spec.NodeLoss.FenceAfter)
+	}
+	return t.WaitsFor(node, "it is down")
+}
+
+// WaitsFor returns the message for a task whose slot waits for a node, with the command that ends the wait.
+func (t Task) WaitsFor(node, why string) string {
+	const release = "`swarmnet service release %[1]s` lets it start"
+	if !t.Spec.HasData() {
+		return fmt.Sprintf("%s waits for node %s (%s): "+release+" elsewhere", t.SlotName(), node, why)
+	}
+	return fmt.Sprintf("%s waits for its data on node %s (%s): "+release+" empty elsewhere", t.SlotName(), node, why)
+}
