@@ -63,6 +63,11 @@ func hasPlaceholder(text string) bool { return Task{}.expand(text, Node{}) != te
 // HasPlaceholder reports whether the source contains a placeholder.
 func (m Mount) HasPlaceholder() bool { return hasPlaceholder(m.Source) }
 
+// Sample returns the mount as some task of a service could get it.
+func (m Mount) Sample() Mount {
+	return ServiceSpec{Name: "sample", Task: TaskSpec{Mounts: []Mount{m}}}.sampleTask().Mounts[0]
+}
+
 // HasPlaceholders reports whether any setting contains a placeholder.
 func (t TaskSpec) HasPlaceholders() bool {
 	for _, value := range t.Labels {

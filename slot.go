@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -123,4 +124,10 @@ func (t Task) WaitsFor(node, why string) string {
 		return fmt.Sprintf("%s waits for node %s (%s): "+release+" elsewhere", t.SlotName(), node, why)
 	}
 	return fmt.Sprintf("%s waits for its data on node %s (%s): "+release+" empty elsewhere", t.SlotName(), node, why)
+}
+
+// WaitingSlot returns the name of the slot in a message of WaitsFor, or false for another message.
+func WaitingSlot(message string) (string, bool) {
+	slot, _, _ := strings.Cut(message, " ")
+	return slot, strings.Contains(message, "`swarmnet service release "+slot+"`")
 }

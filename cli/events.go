@@ -77,7 +77,7 @@ func (e event) String() string {
 }
 
 var (
-	eventKinds   = []string{"admin-cert", "cluster", "endpoint", "network", "node", "sandbox", "service", "task"}
+	eventKinds   = strings.Fields("admin-cert cluster endpoint network node sandbox service slot task")
 	eventActions = []string{"connect", "create", "die", "disconnect", "drift", "remove", "rename", "start", "stop", "update"}
 )
 

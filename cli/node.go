@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -65,11 +66,16 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 	var (
 		availability, role, name string
 		add, rm                  []string
+		wait                     bool
 	)
 	cmd := &cobra.Command{Use: "update NODE", Short: "Change a node's settings", Args: exactly("NODE"), ValidArgsFunction: a.complete(1, nodeNames), RunE: func(cmd *cobra.Command, args []string) error {
 		labels, err := parse.Labels("label-add", add)
 		if err != nil {
 			return usageError{err}
+		}
+		drains := strings.EqualFold(availability, swarmnet.AvailabilityDrain.String())
+		if wait && !drains {
+			return usagef("--wait goes with --availability drain")
 		}
 		err = a.ops().ChangeNode(cmd.Context(), args[0], func(s *swarmnet.NodeSpec) error {
 			var err error
@@ -89,11 +95,17 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 			s.Labels = editLabels(s.Labels, labels, rm)
 			return nil
 		})
-		if err == nil {
-			fmt.Fprintln(a.stdout, args[0])
+		if err != nil {
+			return err
 		}
-		return err
+		fmt.Fprintln(a.stdout, args[0])
+		if !drains {
+			return nil
+		}
+		p := progress{w: a.stderr, live: isTerminal(a.stderr)}
+		return a.ops().FollowDrain(cmd.Context(), args[0], wait, ops.Waiting{Show: p.show, End: p.end, Note: a.note})
 	}}
+	cmd.Flags().BoolVar(&wait, "wait", false, "with --availability drain: return when the node's tasks have stopped")
 	cmd.Flags().StringVar(&availability, "availability", "", "active, pause (no new tasks) or drain (no tasks)")
 	cmd.Flags().StringVar(&role, "role", "", "worker or manager")
 	cmd.Flags().StringVar(&name, "node-name", "", "name to use instead of the hostname")

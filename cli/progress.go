@@ -11,7 +11,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/swarmnet/swarmnet/internal/ops"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 const (
@@ -47,7 +46,7 @@ func (w *waitFlags) add(cmd *cobra.Command) {
 }
 
 // wait shows the progress of a service until it has converged. changed is the service as the command left it.
-func (a *app) wait(ctx context.Context, w waitFlags, changed *pb.Service) error {
+func (a *app) wait(ctx context.Context, w waitFlags, changed ops.Change) error {
 	if w.detach {
 		return nil
 	}
@@ -56,8 +55,8 @@ func (a *app) wait(ctx context.Context, w waitFlags, changed *pb.Service) error 
 		out = io.Discard
 	}
 	p := progress{w: out, live: isTerminal(out)}
-	err := a.ops().WaitForService(ctx, changed, ops.Waiting{Verify: w.verify, Live: p.live, Show: p.show, End: p.end,
-		Note: func(line string) { fmt.Fprintln(a.stderr, "note: "+printable(line)) }})
+	err := a.ops().WaitForService(ctx, changed,
+		ops.Waiting{Verify: w.verify, Live: p.live, Show: p.show, End: p.end, Note: a.note})
 	switch {
 	case err != nil && ctx.Err() != nil:
 		p.end("interrupted: the service goes on converging in the background")
@@ -67,6 +66,8 @@ func (a *app) wait(ctx context.Context, w waitFlags, changed *pb.Service) error 
 	}
 	return err
 }
+
+func (a *app) note(line string) { fmt.Fprintln(a.stderr, "note: "+printable(line)) }
 
 // isTerminal reports whether a standard stream is a terminal.
 func isTerminal(w any) bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -21,7 +22,8 @@ import (
 func (a *app) serviceCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "service", Short: "Manage services"})
 	cmd.AddCommand(a.serviceCreateCmd(), a.serviceLsCmd(), a.serviceInspectCmd(), a.servicePsCmd(), a.serviceScaleCmd(), a.serviceUpdateCmd(),
-		a.serviceRollbackCmd(), a.serviceRmCmd(), a.serviceLogsCmd(), a.servicePoliciesCmd())
+		a.serviceRollbackCmd(), a.serviceRmCmd(), a.serviceLogsCmd(), a.servicePoliciesCmd(),
+		a.serviceReleaseCmd(), a.serviceRebalanceCmd())
 	return cmd
 }
 
@@ -59,7 +61,8 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if !w.quiet {
 				a.notePolicy(cmd.Context(), m.GetSpec())
 			}
-			return a.wait(cmd.Context(), w, m)
+			a.noteStartFirst(m.GetSpec())
+			return a.wait(cmd.Context(), w, ops.Change{Service: m})
 		}}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
 	f = specflags.Add(cmd, specflags.Create, a.lookups())
@@ -168,7 +171,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 				return fmt.Errorf("%s is a global service, with a task on every node: only replicated ones can be scaled", name)
 			}
 		}
-		var scaled []*pb.Service
+		var scaled []ops.Change
 		for _, name := range order {
 			m, err := a.ops().ChangeService(cmd.Context(), name, func(s *swarmnet.ServiceSpec) error {
 				s.Replicas = wanted[name]
@@ -231,10 +234,11 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		if (moved || f.Changed("allow-from", "allow-from-add", "allow-from-rm")) && !w.quiet {
 			a.notePolicy(cmd.Context(), m.GetSpec())
 		}
+		a.noteStartFirst(m.GetSpec())
 		return a.wait(cmd.Context(), w, m)
 	}}
 	f = specflags.Add(cmd, specflags.Update, a.lookups())
-	cmd.Flags().BoolVar(&rollback, "rollback", false, "undo the last change, like service rollback")
+	cmd.Flags().BoolVar(&rollback, "rollback", false, "return to the last version, like service rollback")
 	w.add(cmd)
 	return cmd
 }
@@ -249,12 +253,12 @@ func (a *app) rollbackService(ctx context.Context, ref string, w waitFlags) erro
 		return err
 	}
 	fmt.Fprintln(a.stdout, ref)
-	return a.wait(ctx, w, m)
+	return a.wait(ctx, w, ops.Change{Service: m})
 }
 
 func (a *app) serviceRollbackCmd() *cobra.Command {
 	var w waitFlags
-	cmd := &cobra.Command{Use: "rollback SERVICE", Short: "Undo the last change of a service", Args: exactly("SERVICE"), ValidArgsFunction: a.complete(1, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
+	cmd := &cobra.Command{Use: "rollback SERVICE", Short: "Return a service to its last version", Args: exactly("SERVICE"), ValidArgsFunction: a.complete(1, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
 		return a.rollbackService(cmd.Context(), args[0], w)
 	}}
 	w.add(cmd)

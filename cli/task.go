@@ -35,7 +35,7 @@ type taskInfo struct {
 	swarmnet.Task
 	nodeName string
 	old      bool
-	lost     bool       // the sandbox may still run, but its node is down
+	lost     bool       // it may still run, but its node is down
 	degraded []degraded // ports of the task that a node does not publish
 }
 
@@ -67,14 +67,23 @@ func degradedOf(t swarmnet.Task, nodes []nodeInfo) []degraded {
 	return out
 }
 
-// portNotes returns a line for each port that a node does not publish.
-func portNotes(tasks []taskInfo) []string {
+// taskNotes returns a line for each port that a node does not publish, and for each slot that waits for its node.
+func taskNotes(tasks []taskInfo) []string {
 	var out []string
+	add := func(line string) {
+		if !slices.Contains(out, line) {
+			out = append(out, line)
+		}
+	}
 	for _, t := range tasks {
 		for _, d := range t.degraded {
-			if line := d.String(); !slices.Contains(out, line) {
-				out = append(out, line)
-			}
+			add(d.String())
+		}
+		if _, waits := swarmnet.WaitingSlot(t.Status.Message); waits && t.Wanted() {
+			add(t.Status.Message)
+		}
+		if t.lost && t.Slot != 0 && t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace {
+			add(t.WhyLost(t.nodeName))
 		}
 	}
 	return out
@@ -100,7 +109,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			}
 			return a.taskInfos(ctx, src)
 		},
-		row: taskInfo.row, notes: portNotes,
+		row: taskInfo.row, notes: taskNotes,
 		filters: map[string]filterFunc[taskInfo]{
 			"id":            func(t taskInfo, v string) bool { return strings.HasPrefix(string(t.ID), v) },
 			"name":          func(t taskInfo, v string) bool { return strings.HasPrefix(t.Name(), v) },
@@ -190,7 +199,9 @@ func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, 
 			if name == "" {
 				name = swarmnet.ShortID(t.Node)
 			}
-			out = append(out, taskInfo{Task: t, nodeName: name, lost: t.Standalone() && down[t.Node], degraded: degradedOf(t, nodes)})
+			placed := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal()
+			lost := down[t.Node] && (placed || t.Standalone())
+			out = append(out, taskInfo{Task: t, nodeName: name, lost: lost, degraded: degradedOf(t, nodes)})
 		}
 	}
 	// Sort the newest task of each slot first, and the earlier ones below it.

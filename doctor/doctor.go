@@ -173,7 +173,7 @@ func Examine(f Facts) []Finding {
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
 		subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, rootCertificate,
 		managers, encryption, nodes, pathMTU,
-		ambiguousNames, sparedPorts, leftovers,
+		ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {
 		out = append(out, check(f)...)
 	}

@@ -18,6 +18,8 @@ type Objects struct {
 	// Spared are the published ports at each loopback address that is left to another program.
 	Spared    []ingress.PortKey
 	Leftovers []driver.Leftover
+	// Waiting has a message for each slot that waits for its node. Only managers know them.
+	Waiting []string
 }
 
 // ambiguousNames reports names that differ only in case, which older versions have accepted.
@@ -51,6 +53,15 @@ func leftovers(f Facts) []Finding {
 		out = append(out, Finding{"cni", Wrong,
 			fmt.Sprintf("the plugins fail to release sandbox %s (attempt %d): %s", swarmnet.ShortID(l.Sandbox), l.Attempts, l.Why),
 			"repair the plugin; once the sandbox is removed, the daemon retries within an hour and at its start. To give up: rm " + l.File})
+	}
+	return out
+}
+
+func waitingSlots(f Facts) []Finding {
+	var out []Finding
+	for _, message := range f.Objects.Waiting {
+		found, cure, _ := strings.Cut(message, "): ")
+		out = append(out, Finding{"slots", Wrong, found + ")", "bring the node back; or " + cure})
 	}
 	return out
 }

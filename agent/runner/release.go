@@ -5,6 +5,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/gossip"
 )
 
@@ -31,9 +32,15 @@ func (r *runner) release(ctx context.Context, want desired.Task) error {
 	return nil
 }
 
-// takeAway removes everything of a task.
+// takeAway removes everything of a task. If a service's task has data, it gets its stop signal and grace period first.
 func (r *runner) takeAway(ctx context.Context, want desired.Task) (bool, error) {
 	r.publish(want, gossip.EndpointUnknown)
+	if w := r.cfg.Executor.Status(r.id); w.Phase == executor.Running && !want.Standalone() && want.Spec.HasData() {
+		if w.Stopping {
+			return false, nil
+		}
+		return false, r.stop(want)
+	}
 	r.keepOutput(want)
 	if err := r.cfg.Executor.Remove(ctx, r.id); err != nil {
 		return false, err

@@ -37,6 +37,7 @@ type runner struct {
 	mu             sync.Mutex // protects the fields that other goroutines set
 	want           desired.Task
 	told           uint64 // revision with the current desired state
+	revision       uint64 // of the last assignment set with the task
 	env            []string
 	have           bool // want has been set
 	fabric         bool // the fabric has the networks of the task
@@ -87,7 +88,7 @@ func (r *runner) update(a Assignment, look bool) {
 	if !r.have || r.want.Desired != t.Desired || r.want.Status.State != t.Status.State {
 		r.told = a.Revision
 	}
-	r.want, r.fabric, r.env, r.have, r.dropped = t, a.Fabric, a.Env, true, false
+	r.want, r.revision, r.fabric, r.env, r.have, r.dropped = t, a.Revision, a.Fabric, a.Env, true, false
 	r.mu.Unlock()
 	if look || changed {
 		r.poke()

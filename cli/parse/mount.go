@@ -96,7 +96,7 @@ func Mount(s string) (m swarmnet.Mount, err error) {
 	default:
 		return m, errors.New("type=bind, type=volume or type=tmpfs is wanted")
 	}
-	return m, m.Validate()
+	return m, m.Sample().Validate()
 }
 
 // Volume parses SOURCE:TARGET[:ro|rw]. A source that begins with a slash or a dot is a path. Others name a volume.
@@ -112,5 +112,5 @@ func Volume(s string) (m swarmnet.Mount, err error) {
 			return m, err
 		}
 	}
-	return m, m.Validate()
+	return m, m.Sample().Validate()
 }

@@ -121,28 +121,37 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	return m, c.explainNodeNetwork(ctx, *spec, err)
 }
 
+// Change is a service as a command has left it.
+type Change struct {
+	*pb.Service
+	// During is set if the change replaces no task, and an earlier update had not ended.
+	During bool
+}
+
 // ChangeService reads a service's spec, changes it and writes the changed fields back. The write fails if the spec has
 // been changed since it was read.
 func (c Client) ChangeService(ctx context.Context, ref string,
-	change func(*swarmnet.ServiceSpec) error) (*pb.Service, error) {
+	change func(*swarmnet.ServiceSpec) error) (Change, error) {
 	control, err := c.control(ctx)
 	if err != nil {
-		return nil, err
+		return Change{}, err
 	}
 	s, err := c.Service(ctx, ref)
 	if err != nil {
-		return nil, err
+		return Change{}, err
 	}
 	was, wasLevel := wire.ServiceSpecToProto(s.Spec), serviceLevel(s.Spec)
 	if err := change(&s.Spec); err != nil {
-		return nil, err
+		return Change{}, err
 	}
 	if level := serviceLevel(s.Spec); level > wasLevel || s.Spec.HasPolicy() {
 		if err := CheckClusterLevel(ctx, control, level); err != nil {
-			return nil, err
+			return Change{}, err
 		}
 	}
 	spec := wire.ServiceSpecToProto(s.Spec)
-	return control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec, Version: s.Meta.Updated,
-		UpdateMask: wire.ChangedFields(was, spec)})
+	m, err := control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec,
+		Version: s.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)})
+	during := !s.Update.Settled() && m.GetUpdate().GetStarted().AsTime().Equal(s.Update.Started)
+	return Change{m, during}, err
 }

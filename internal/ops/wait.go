@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // pollPeriod is the interval between two checks for convergence. Each check reads one service.
@@ -30,7 +28,7 @@ type Waiting struct {
 
 // WaitForService returns when a service has converged: see ServiceStatus. changed is the service as the caller left it.
 // It returns an error if that change was paused or rolled back, or if a node reports that it cannot serve the service.
-func (c Client) WaitForService(ctx context.Context, changed *pb.Service, w Waiting) error {
+func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) error {
 	v := &verifier{period: w.Verify, since: changed.GetSpecVersion()}
 	hope := patience{best: -1, told: map[string]bool{}}
 	tick := time.NewTicker(pollPeriod)
@@ -38,11 +36,15 @@ func (c Client) WaitForService(ctx context.Context, changed *pb.Service, w Waiti
 	var running time.Time // since when all tasks run
 	for {
 		s, err := c.Service(ctx, changed.GetId())
-		if err == nil {
-			err = stopped(s.Service, changed.GetSpecVersion())
-		}
 		if err != nil {
 			return err
+		}
+		if err := stopped(s.Service, changed.GetSpecVersion()); err != nil {
+			if !changed.During {
+				return err
+			}
+			w.Note("the change is stored, but " + err.Error())
+			return nil
 		}
 		state := convergence(s)
 		switch {

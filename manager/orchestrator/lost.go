@@ -32,8 +32,21 @@ func (p *planner) fenced(t swarmnet.Task, since time.Time) bool {
 	if p.leaderSince.After(since) {
 		since = p.leaderSince
 	}
-	grace := cmp.Or(t.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
-	return p.reached(since.Add(t.Spec.NodeLoss.FenceAfter + fenceMargin).Add(grace))
+	return p.reached(fenceEnd(t.Spec, since))
+}
+
+func fenceEnd(spec swarmnet.TaskSpec, since time.Time) time.Time {
+	grace := cmp.Or(spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+	return since.Add(spec.NodeLoss.FenceAfter + fenceMargin).Add(grace)
+}
+
+// unknownWriter reports whether a fenced task may still run that was started after the backup of a restored cluster.
+func (s *service) unknownWriter() bool {
+	if s.Spec.Task.OnNodeLoss() != swarmnet.NodeLossFence {
+		return false
+	}
+	c, _ := s.d.View().Cluster()
+	return !s.reached(fenceEnd(s.Spec.Task, time.UnixMilli(int64(c.Epoch)))) // see state.Recover
 }
 
 // giveUpLost gives up the lost tasks of a slot that need not be waited for. removed means that the slot is not needed.

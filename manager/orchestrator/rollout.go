@@ -144,7 +144,7 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 
 // rolled reports whether the rollout has made a task. The spec may have changed since in ways that replace no task.
 func (s *service) rolled(t swarmnet.Task) bool {
-	return s.upToDate(t) && (t.SpecVersion == s.SpecVersion || t.Meta.CreatedAt.After(s.Update.Started))
+	return s.upToDate(t) && (t.SpecVersion == s.SpecVersion || !t.Meta.CreatedAt.Before(s.Update.Started))
 }
 
 func (s *service) tooManyFailed(r *rollout, cfg swarmnet.UpdateConfig) bool {

@@ -53,7 +53,7 @@ func (s *service) reconcile(sl *slot) {
 
 // first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
 func (s *service) first(sl *slot) swarmnet.DesiredState {
-	if slices.ContainsFunc(sl.tasks, s.blocks) {
+	if slices.ContainsFunc(sl.tasks, s.blocks) || s.unknownWriter() {
 		return swarmnet.DesireReady
 	}
 	return swarmnet.DesireRunning
@@ -87,7 +87,7 @@ func (s *service) maintain(sl *slot, t swarmnet.Task) {
 		s.replaceTask(sl, t, time.Time{})
 	case t.Desired == swarmnet.DesireReady:
 		others := slices.ContainsFunc(sl.tasks, func(o swarmnet.Task) bool { return o.ID != t.ID && s.blocks(o) })
-		if s.reached(t.NotBefore) && !others {
+		if s.reached(t.NotBefore) && !others && !s.unknownWriter() {
 			s.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireRunning})
 		}
 	}

@@ -235,3 +235,16 @@ func (c *convergence) needs(node swarmnet.NodeID, part string) bool {
 		return t.Node == node && part == swarmnet.PartSandbox(strings.TrimSuffix(t.Name(), string(t.ID))+swarmnet.ShortID(t.ID))
 	})
 }
+
+// Waiting returns a message for each slot of the cluster that waits for its node, up to a limit for each service.
+func Waiting(s *state.State) (messages []string) {
+	nodes := slices.Collect(s.Nodes())
+	for v := range s.Services() {
+		for _, p := range Status(v, slices.Collect(s.TasksByService(v.ID)), nodes).Problems {
+			if _, ok := swarmnet.WaitingSlot(p.Reason); ok {
+				messages = append(messages, p.Reason)
+			}
+		}
+	}
+	return messages
+}

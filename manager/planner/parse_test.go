@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -29,7 +30,8 @@ func (c *cluster) open(name string, routes ...string) state.Command {
 	return state.OpenSession{Node: nodeID(name), Manager: nodeID(name), NewEpoch: true, Description: swarmnet.NodeDescription{
 		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}),
 		Routes: report.List(), Controllers: []string{"pids"},
-		FeatureLevel: 3, Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30},
+		Containerd: "2", FeatureLevel: 4,
+		Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30},
 	}}
 }
 
@@ -145,6 +147,23 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.Task.Resources.Limits.Pids = uint64(number)
 		case "max-per-node":
 			spec.Task.Placement.MaxPerNode = uint32(number)
+		case "volume", "bind":
+			m := swarmnet.Mount{Type: swarmnet.MountVolume, Source: vals[0], Target: "/data"}
+			if k == "bind" {
+				m.Type = swarmnet.MountBind
+			}
+			spec.Task.Mounts, spec.Task.Command = []swarmnet.Mount{m}, nil
+			spec.Task.Container = &swarmnet.Container{Image: "db"}
+		case "env":
+			spec.Task.Env = []string{"V=" + vals[0]}
+		case "on-node-loss":
+			spec.Task.NodeLoss.Action, err = swarmnet.ParseNodeLossAction(vals[0])
+		case "fence-after":
+			spec.Task.NodeLoss.FenceAfter = period
+		case "keep-addresses":
+			spec.KeepAddresses = vals[0] == "yes"
+		case "allow-from":
+			spec.AllowFrom = vals
 		case "restart":
 			spec.Task.Restart.Condition, err = swarmnet.ParseRestartCondition(vals[0])
 		case "restart-delay":
@@ -215,6 +234,9 @@ func (c *cluster) show(verb, name string) []string {
 			if v.Update.State != swarmnet.UpdateNone {
 				line += fmt.Sprintf(" update=%s (%s)", v.Update.State, v.Update.Message)
 			}
+			if v.Spec.HasPolicy() {
+				line += " allow-from=" + strings.Join(v.Spec.AllowFrom, ",")
+			}
 			if v.Removing {
 				line += " (being removed)"
 			}
@@ -235,6 +257,8 @@ func (c *cluster) show(verb, name string) []string {
 			}
 			out = append(out, lines...)
 		}
+	case "waiting":
+		out = append(out, orchestrator.Waiting(c.s)...)
 	case "notes":
 		for t := range c.s.Tasks() {
 			if t.Note != "" {
@@ -270,7 +294,13 @@ func (c *cluster) task(t swarmnet.Task) string {
 	if t.Desired != swarmnet.DesireRunning {
 		line += " desired=" + t.Desired.String()
 	}
-	if !slices.Equal(t.Spec.Command, []string{"sleep"}) {
+	if c.s.Lost(t) {
+		line += " lost"
+	}
+	for _, e := range t.Spec.Env {
+		line += " " + e
+	}
+	if t.Spec.Container == nil && !slices.Equal(t.Spec.Command, []string{"sleep"}) {
 		line += " command=" + strings.Join(t.Spec.Command, " ")
 	}
 	var eps []string

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -266,13 +268,14 @@ func (c *cluster) command(d *datadriven.TestData) string {
 			return "in " + due.Sub(c.now).String() + "\n"
 		}
 		return "never\n"
-	case "elect": // after a time without a leader
+	case "elect", "pass": // after a time without a leader, or without a plan
 		dur, err := time.ParseDuration(name)
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		c.now = c.now.Add(dur)
-		c.leaderSince = c.now
+		if c.now = c.now.Add(dur); verb == "elect" {
+			c.leaderSince = c.now
+		}
 		return ""
 	case "restart":
 		c.restart()
@@ -360,7 +363,31 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		}
 		return []state.Command{open}, nil
 	case "raise":
-		return []state.Command{state.RaiseLevel{Level: 3}}, nil
+		level, _ := strconv.Atoi(name)
+		return []state.Command{state.RaiseLevel{Level: uint32(max(3, level))}}, nil
+	case "release":
+		service, number, _ := strings.Cut(name, ".")
+		v, _ := c.s.FindService(service)
+		slot, _ := strconv.Atoi(number)
+		release := state.ReleaseSlot{Service: v.ID, Slot: uint32(slot)}
+		if to := args["to"]; to != nil {
+			release.Node = nodeID(to[0])
+		}
+		return []state.Command{release}, nil
+	case "rebalance":
+		var ids []swarmnet.ServiceID
+		for v := range c.s.Services() {
+			ids = append(ids, v.ID)
+		}
+		tasks := map[swarmnet.ServiceID][]swarmnet.TaskID{}
+		for _, m := range scheduler.Rebalance(state.NewDraft(c.s, c.now), ids) {
+			tasks[m.Task.Service] = append(tasks[m.Task.Service], m.Task.ID)
+		}
+		var cmds []state.Command
+		for _, id := range slices.Sorted(maps.Keys(tasks)) {
+			cmds = append(cmds, state.RebalanceService{ID: id, Tasks: tasks[id]})
+		}
+		return cmds, nil
 	}
 	if strings.HasPrefix(verb, "node ") {
 		n, r := c.s.FindNode(name)
@@ -370,6 +397,8 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		switch verb {
 		case "node lost":
 			return []state.Command{state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager}}, nil
+		case "node stops":
+			return []state.Command{state.AnnounceStop{Node: n.ID, Epoch: n.Epoch, Host: has("host")}}, nil
 		case "node update":
 			return []state.Command{state.UpdateNode{ID: n.ID, Spec: nodeSpec(n.Spec, args)}}, nil
 		case "node rm":

@@ -44,6 +44,12 @@ func (d *draft) finish(f *Flags) error {
 	if f.Changed("replicas") && d.spec.Mode == swarmnet.Global {
 		return errors.New("--replicas goes with a replicated service: a global one has a task on every node")
 	}
+	if loss := &d.spec.Task.NodeLoss; f.Changed("on-node-loss") && !f.Changed("fence-after") {
+		loss.FenceAfter = cmp.Or(loss.FenceAfter, swarmnet.DefaultFenceAfter)
+		if loss.Action != swarmnet.NodeLossFence {
+			loss.FenceAfter = 0
+		}
+	}
 	return cmp.Or(d.finishPolicy(), d.finishHealth(f),
 		EditCapabilities(&d.spec.Task.Privileges, "", d.capAdd, d.capDrop), d.finishContainer(f))
 }

@@ -36,6 +36,8 @@ var (
 )
 
 var notInServiceView = exceptions{
+	"KeepAddresses":             notInDocker,
+	"Task.NodeLoss":             notInDocker,
 	"AllowFrom":                 notInDocker,
 	"Task.Container.Pull":       notInDocker,
 	"Task.Health.ReportOnly":    onlySandboxes,
@@ -50,6 +52,7 @@ var notInContainerView = exceptions{
 	"Task.ForceUpdate":            onlyServices,
 	"Task.Placement":              onlyServices,
 	"Task.Resources.Reservations": onlyServices,
+	"Task.NodeLoss":               onlyServices,
 	"Task.Restart.Delay":          onlyServices,
 	"Task.Restart.Window":         onlyServices,
 }
@@ -59,6 +62,7 @@ var notForAgents = exceptions{
 	"Task.Placement":              forManagers,
 	"Task.Resources.Reservations": forManagers,
 	"Task.Restart.Window":         forManagers,
+	"Task.NodeLoss.Action":        forManagers,
 	"Task.Hosts":                  "dns/records writes the entries into the hosts file",
 	"Task.Privileges.CapDrop":     "the executors call Privileges.Capabilities",
 }

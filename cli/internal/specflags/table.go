@@ -67,6 +67,8 @@ func (d *draft) networkRows(l Lookups) []row {
 		{run: "network-alias", sandbox: plain(&in.Aliases), help: "additional name on the first network; repeatable"},
 		{service: "endpoint-mode", value: enum(&s.EndpointMode, swarmnet.ParseEndpointMode), group: external,
 			help: "vip (one virtual address) or dnsrr (the addresses of all tasks)"},
+		{service: "keep-addresses", value: plain(&s.KeepAddresses),
+			help: "give each task the addresses of the task before it in its slot"},
 		{run: "publish,p", service: "publish,p", value: ports(&s.Ports), sandbox: plain(&in.Publish),
 			group: external, complete: begins("published=", "target="),
 			help: "[PUB:]TARGET[/PROTO], or published=,target=,protocol=,mode=ingress|host,ip=; repeatable",
@@ -248,7 +250,7 @@ func (d *draft) restartRows() []row {
 }
 
 func (d *draft) placementRows() []row {
-	p := &d.spec.Task.Placement
+	p, loss := &d.spec.Task.Placement, &d.spec.Task.NodeLoss
 	spread := keyed(&p.Spread, parse.Spread, func(key string) string { return "spread=" + key }, strings.TrimSpace)
 	return []row{
 		{service: "constraint", value: constraints(&p.Constraints),
@@ -260,6 +262,10 @@ func (d *draft) placementRows() []row {
 			complete: begins("spread=node.labels."), completeRm: begins("spread=node.labels."),
 			help:   "spread=node.labels.NAME: spread the tasks evenly over the values of a label; repeatable",
 			rmHelp: "placement preference to remove; repeatable"},
+		{service: "on-node-loss", value: enum(&loss.Action, swarmnet.ParseNodeLossAction),
+			help: "if a task's node is down: replace, wait or fence (default: wait with a volume, else replace)"},
+		{service: "fence-after", value: duration(&loss.FenceAfter),
+			help: "time without managers after which a fenced task stops by itself (default 30s)"},
 		{service: "replicas-max-per-node", value: plain(&p.MaxPerNode),
 			help: "maximum number of tasks on one node; 0: no limit"},
 	}

@@ -105,10 +105,11 @@ func enum[E interface {
 		return nil
 	})
 	for e := E(0); ; e++ {
-		if _, err := parse(e.String()); err != nil {
+		if _, err := parse(e.String()); err == nil {
+			v.words = append(v.words, e.String())
+		} else if e > 0 { // the zero value may be a default without a name
 			return v
 		}
-		v.words = append(v.words, e.String())
 	}
 }
 

@@ -27,6 +27,10 @@ const (
 
 // look checks on every node the conditions that must hold at any time.
 func (w *World) look() {
+	if w.data != nil {
+		w.renewLeases()
+		return
+	}
 	for _, client := range w.nodes {
 		if d := client.daemon; d != nil && d.have && d.names != nil && w.now-d.since > nameDelay {
 			for _, id := range sorted(d.planned.Services) {

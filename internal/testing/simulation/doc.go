@@ -9,5 +9,5 @@
 // All random choices depend on one seed, and simultaneous events run in the order in which they were scheduled. So the
 // same seed gives the same run. A schedule partitions the network, changes services on both sides and ends tasks,
 // daemons and machines. Then everything is healed. A few seconds later, every node must have applied the managers'
-// state. Other conditions must hold at any time; see check.go.
+// state. Other conditions must hold at any time; see check.go. data.go has a second schedule, for tasks with data.
 package simulation

@@ -77,7 +77,11 @@ func (d *daemon) prune(assigned map[swarmnet.TaskID]bool) {
 			r.withdraw()
 			delete(d.runners, id)
 		}
-		delete(d.loads, id)
+		if l := d.loads[id]; l == nil || !l.there() || !l.task.Spec.HasData() {
+			delete(d.loads, id)
+		} else if !l.status.Stopping {
+			l.stop()
+		}
 	}
 }
 

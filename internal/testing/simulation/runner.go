@@ -21,6 +21,7 @@ const (
 // workload is the process of a task. It continues when the daemon ends.
 type workload struct {
 	n       *node
+	task    swarmnet.Task
 	status  executor.Status
 	listens bool
 	since   time.Duration // time since when listens is set
@@ -103,11 +104,31 @@ func (r *runner) step() {
 	}
 	r.publish(out.Row)
 	switch {
-	case out.Action == task.Start && load == nil:
+	case out.Action == task.Start && load == nil && !r.mustWait():
 		r.start()
 	case out.Action == task.Stop:
 		r.stop(load)
 	}
+}
+
+// mustWait reports whether an earlier workload still runs, or a fenced task has no lease.
+func (r *runner) mustWait() bool {
+	for id, l := range r.d.loads {
+		var known swarmnet.Task
+		other := r.d.runners[id]
+		if other != nil {
+			known = other.want.Task
+		}
+		if l.there() && task.Precedes(known, other != nil, r.want.Task) {
+			r.d.w.after(lookEvery, r.poke)
+			return true
+		}
+	}
+	if r.d.fences(r.want.Task) {
+		r.d.w.after(lookEvery, r.poke)
+		return true
+	}
+	return false
 }
 
 // update sets the desired state of the task.
@@ -155,10 +176,11 @@ func (r *runner) withdraw() {
 
 func (r *runner) start() {
 	w := r.d.w
-	l := &workload{n: r.d.node, status: executor.Status{ID: r.id, Phase: executor.Starting}}
+	l := &workload{n: r.d.node, task: r.want.Task, status: executor.Status{ID: r.id, Phase: executor.Starting}}
 	for _, ep := range r.want.Endpoints {
 		l.addrs = append(l.addrs, ep.Addrs...)
 	}
+	w.data.starts(l)
 	r.d.loads[r.id] = l
 	w.after(w.between(startFirst, startLast), func() {
 		if !l.there() {
@@ -181,10 +203,20 @@ func (r *runner) stop(l *workload) {
 	if l == nil || l.status.Stopping {
 		return
 	}
+	if r.d.w.data == nil {
+		r.d.w.stopped(r.d.node, r.want, l.addrs)
+	}
+	l.stop()
+}
+
+func (l *workload) stop() {
+	w, last := l.n.w, stopLast
+	if l.task.Spec.HasData() {
+		last = l.task.Spec.StopGracePeriod
+	}
+	w.data.stops(l)
 	l.status.Stopping = true
-	r.d.w.stopped(r.d.node, r.want, l.addrs)
-	w := r.d.w
-	w.after(w.between(stopFirst, stopLast), func() {
+	w.after(w.between(stopFirst, last), func() {
 		if l.there() {
 			l.end(0)
 		}

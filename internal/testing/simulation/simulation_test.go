@@ -40,7 +40,7 @@ func TestCutAndHeal(t *testing.T) {
 		for seed := range min(few, *seeds) {
 			run = append(run, *first+seed)
 		}
-		all(t, run)
+		all(t, Run, run)
 	})
 	if testing.Short() {
 		return
@@ -50,19 +50,33 @@ func TestCutAndHeal(t *testing.T) {
 		for seed := uint64(few); seed < *seeds; seed++ {
 			run = append(run, *first+seed)
 		}
-		all(t, run)
+		all(t, Run, run)
 	})
 }
 
+// TestDataIsSafe shows that the conditions of dataChecks hold through outages, updates, drains and restores.
+func TestDataIsSafe(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	count := *seeds
+	if testing.Short() {
+		count = min(count, few/2)
+	}
+	var run []uint64
+	for seed := range count {
+		run = append(run, *first+seed)
+	}
+	all(t, RunWithData, run)
+}
+
 // all runs the seeds. It runs as many at a time as there are processors.
-func all(t *testing.T, run []uint64) {
+func all(t *testing.T, simulate func(uint64) (failures, trace []string), run []uint64) {
 	next := make(chan uint64)
 	var wg sync.WaitGroup
 	var failed atomic.Int32
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for seed := range next {
-				if failures, trace := Run(seed); len(failures) > 0 {
+				if failures, trace := simulate(seed); len(failures) > 0 {
 					failed.Add(1)
 					t.Errorf("seed %d:\n%s\nwhat was done:\n%s", seed, strings.Join(failures, "\n"), strings.Join(trace, "\n"))
 				}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -20,6 +21,7 @@ type World struct {
 	links [][]link
 	// streams are the session streams with at least one open end.
 	streams  []*stream
+	data     *dataChecks   // nil in a run without data
 	ended    time.Duration // time when a workload last ended
 	failures []string
 	trace    []string // actions for the failure report
@@ -48,6 +50,7 @@ type node struct {
 	saved   bool // whether disk has a set
 	loads   map[swarmnet.TaskID]*workload
 	kernel  kernel
+	lease   time.Duration // time when the managers last confirmed the node
 }
 
 // New creates a cluster with the given number of nodes. The first three are managers. It only has an ingress network.
@@ -93,6 +96,7 @@ func (n *node) description() swarmnet.NodeDescription {
 	return swarmnet.NodeDescription{
 		Hostname: n.name, OS: "linux", Arch: "amd64", VTEP: addr, GossipAddr: netip.AddrPortFrom(addr, 7946),
 		APIAddr: netip.AddrPortFrom(addr, 2377).String(), UnderlayMTU: 1500, GossipPubKey: []byte(n.id),
+		FeatureLevel: version.FeatureLevel, Containerd: "simulated",
 	}
 }
 

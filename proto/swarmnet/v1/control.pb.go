@@ -70,6 +70,241 @@ func (x *ObjectRef) GetRef() string {
 	return ""
 }
 
+type ReleaseSlotRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Full id, exact name, or unique prefix of the id.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Number of the slot.
+	Slot uint32 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
+	// Name or id of the node that has the data now. Empty: any node may run the slot.
+	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseSlotRequest) Reset() {
+	*x = ReleaseSlotRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseSlotRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseSlotRequest) ProtoMessage() {}
+
+func (x *ReleaseSlotRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseSlotRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseSlotRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReleaseSlotRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ReleaseSlotRequest) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *ReleaseSlotRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type RebalanceServicesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names or ids. Empty: all replicated services without an update under way.
+	Services []string `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	// Only return the moves.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RebalanceServicesRequest) Reset() {
+	*x = RebalanceServicesRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RebalanceServicesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RebalanceServicesRequest) ProtoMessage() {}
+
+func (x *RebalanceServicesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RebalanceServicesRequest.ProtoReflect.Descriptor instead.
+func (*RebalanceServicesRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RebalanceServicesRequest) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *RebalanceServicesRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RebalanceServicesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Tasks that are replaced.
+	Moves []*TaskMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	// Services whose rollout has begun.
+	Services      []*Service `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RebalanceServicesResponse) Reset() {
+	*x = RebalanceServicesResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RebalanceServicesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RebalanceServicesResponse) ProtoMessage() {}
+
+func (x *RebalanceServicesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RebalanceServicesResponse.ProtoReflect.Descriptor instead.
+func (*RebalanceServicesResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RebalanceServicesResponse) GetMoves() []*TaskMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *RebalanceServicesResponse) GetServices() []*Service {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+// TaskMove is a task that a rebalance replaces.
+type TaskMove struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SERVICE.SLOT.
+	Slot string `protobuf:"bytes,1,opt,name=slot,proto3" json:"slot,omitempty"`
+	// Name of the task's node.
+	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// Name of the node that would get its successor now.
+	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskMove) Reset() {
+	*x = TaskMove{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskMove) ProtoMessage() {}
+
+func (x *TaskMove) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskMove.ProtoReflect.Descriptor instead.
+func (*TaskMove) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TaskMove) GetSlot() string {
+	if x != nil {
+		return x.Slot
+	}
+	return ""
+}
+
+func (x *TaskMove) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *TaskMove) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
 type GetClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -78,7 +313,7 @@ type GetClusterRequest struct {
 
 func (x *GetClusterRequest) Reset() {
 	*x = GetClusterRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -90,7 +325,7 @@ func (x *GetClusterRequest) String() string {
 func (*GetClusterRequest) ProtoMessage() {}
 
 func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -103,7 +338,7 @@ func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{5}
 }
 
 type UpdateClusterRequest struct {
@@ -121,7 +356,7 @@ type UpdateClusterRequest struct {
 
 func (x *UpdateClusterRequest) Reset() {
 	*x = UpdateClusterRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -133,7 +368,7 @@ func (x *UpdateClusterRequest) String() string {
 func (*UpdateClusterRequest) ProtoMessage() {}
 
 func (x *UpdateClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -146,7 +381,7 @@ func (x *UpdateClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateClusterRequest.ProtoReflect.Descriptor instead.
 func (*UpdateClusterRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UpdateClusterRequest) GetSpec() *ClusterSpec {
@@ -185,7 +420,7 @@ type CreateJoinTokenRequest struct {
 
 func (x *CreateJoinTokenRequest) Reset() {
 	*x = CreateJoinTokenRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -197,7 +432,7 @@ func (x *CreateJoinTokenRequest) String() string {
 func (*CreateJoinTokenRequest) ProtoMessage() {}
 
 func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -210,7 +445,7 @@ func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CreateJoinTokenRequest) GetRole() Role {
@@ -246,7 +481,7 @@ type CreateJoinTokenResponse struct {
 
 func (x *CreateJoinTokenResponse) Reset() {
 	*x = CreateJoinTokenResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -258,7 +493,7 @@ func (x *CreateJoinTokenResponse) String() string {
 func (*CreateJoinTokenResponse) ProtoMessage() {}
 
 func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -271,7 +506,7 @@ func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateJoinTokenResponse) GetToken() string {
@@ -296,7 +531,7 @@ type ListJoinTokensRequest struct {
 
 func (x *ListJoinTokensRequest) Reset() {
 	*x = ListJoinTokensRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +543,7 @@ func (x *ListJoinTokensRequest) String() string {
 func (*ListJoinTokensRequest) ProtoMessage() {}
 
 func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +556,7 @@ func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 type ListJoinTokensResponse struct {
@@ -336,7 +571,7 @@ type ListJoinTokensResponse struct {
 
 func (x *ListJoinTokensResponse) Reset() {
 	*x = ListJoinTokensResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -348,7 +583,7 @@ func (x *ListJoinTokensResponse) String() string {
 func (*ListJoinTokensResponse) ProtoMessage() {}
 
 func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -361,7 +596,7 @@ func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListJoinTokensResponse) GetTokens() []*LimitedToken {
@@ -386,7 +621,7 @@ type RemoveJoinTokenResponse struct {
 
 func (x *RemoveJoinTokenResponse) Reset() {
 	*x = RemoveJoinTokenResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -398,7 +633,7 @@ func (x *RemoveJoinTokenResponse) String() string {
 func (*RemoveJoinTokenResponse) ProtoMessage() {}
 
 func (x *RemoveJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -411,7 +646,7 @@ func (x *RemoveJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*RemoveJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 type GetJoinTokenRequest struct {
@@ -426,7 +661,7 @@ type GetJoinTokenRequest struct {
 
 func (x *GetJoinTokenRequest) Reset() {
 	*x = GetJoinTokenRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +673,7 @@ func (x *GetJoinTokenRequest) String() string {
 func (*GetJoinTokenRequest) ProtoMessage() {}
 
 func (x *GetJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +686,7 @@ func (x *GetJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*GetJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetJoinTokenRequest) GetRole() Role {
@@ -478,7 +713,7 @@ type GetJoinTokenResponse struct {
 
 func (x *GetJoinTokenResponse) Reset() {
 	*x = GetJoinTokenResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +725,7 @@ func (x *GetJoinTokenResponse) String() string {
 func (*GetJoinTokenResponse) ProtoMessage() {}
 
 func (x *GetJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +738,7 @@ func (x *GetJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*GetJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetJoinTokenResponse) GetToken() string {
@@ -538,7 +773,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +785,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +798,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -641,7 +876,7 @@ type ManagerStatus struct {
 
 func (x *ManagerStatus) Reset() {
 	*x = ManagerStatus{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +888,7 @@ func (x *ManagerStatus) String() string {
 func (*ManagerStatus) ProtoMessage() {}
 
 func (x *ManagerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +901,7 @@ func (x *ManagerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerStatus.ProtoReflect.Descriptor instead.
 func (*ManagerStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ManagerStatus) GetNode() string {
@@ -720,7 +955,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -732,7 +967,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -745,7 +980,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -792,7 +1027,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +1039,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +1052,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UpdateNodeRequest) GetRef() string {
@@ -860,7 +1095,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +1107,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +1120,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemoveNodeRequest) GetRef() string {
@@ -910,7 +1145,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +1157,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1170,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 type CreateNetworkRequest struct {
@@ -948,7 +1183,7 @@ type CreateNetworkRequest struct {
 
 func (x *CreateNetworkRequest) Reset() {
 	*x = CreateNetworkRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1195,7 @@ func (x *CreateNetworkRequest) String() string {
 func (*CreateNetworkRequest) ProtoMessage() {}
 
 func (x *CreateNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1208,7 @@ func (x *CreateNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNetworkRequest.ProtoReflect.Descriptor instead.
 func (*CreateNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateNetworkRequest) GetSpec() *NetworkSpec {
@@ -1002,7 +1237,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1014,7 +1249,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1027,7 +1262,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListNetworksRequest) GetPageSize() uint32 {
@@ -1079,7 +1314,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1326,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1339,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*Network {
@@ -1136,7 +1371,7 @@ type RemoveNetworkResponse struct {
 
 func (x *RemoveNetworkResponse) Reset() {
 	*x = RemoveNetworkResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1383,7 @@ func (x *RemoveNetworkResponse) String() string {
 func (*RemoveNetworkResponse) ProtoMessage() {}
 
 func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1396,7 @@ func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNetworkResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNetworkResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 type CreateServiceRequest struct {
@@ -1174,7 +1409,7 @@ type CreateServiceRequest struct {
 
 func (x *CreateServiceRequest) Reset() {
 	*x = CreateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1421,7 @@ func (x *CreateServiceRequest) String() string {
 func (*CreateServiceRequest) ProtoMessage() {}
 
 func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1434,7 @@ func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateServiceRequest.ProtoReflect.Descriptor instead.
 func (*CreateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateServiceRequest) GetSpec() *ServiceSpec {
@@ -1226,7 +1461,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1473,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1486,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateServiceRequest) GetRef() string {
@@ -1303,7 +1538,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1550,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1563,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -1387,7 +1622,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1634,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1647,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListServicesResponse) GetServices() []*Service {
@@ -1448,7 +1683,7 @@ type WaitServiceRequest struct {
 
 func (x *WaitServiceRequest) Reset() {
 	*x = WaitServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1460,7 +1695,7 @@ func (x *WaitServiceRequest) String() string {
 func (*WaitServiceRequest) ProtoMessage() {}
 
 func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1473,7 +1708,7 @@ func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitServiceRequest.ProtoReflect.Descriptor instead.
 func (*WaitServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WaitServiceRequest) GetRef() string {
@@ -1498,7 +1733,7 @@ type RemoveServiceResponse struct {
 
 func (x *RemoveServiceResponse) Reset() {
 	*x = RemoveServiceResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1745,7 @@ func (x *RemoveServiceResponse) String() string {
 func (*RemoveServiceResponse) ProtoMessage() {}
 
 func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1758,7 @@ func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServiceResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 type ServiceLogsRequest struct {
@@ -1544,7 +1779,7 @@ type ServiceLogsRequest struct {
 
 func (x *ServiceLogsRequest) Reset() {
 	*x = ServiceLogsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1791,7 @@ func (x *ServiceLogsRequest) String() string {
 func (*ServiceLogsRequest) ProtoMessage() {}
 
 func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1804,7 @@ func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ServiceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ServiceLogsRequest) GetService() string {
@@ -1632,7 +1867,7 @@ type ServiceLogLine struct {
 
 func (x *ServiceLogLine) Reset() {
 	*x = ServiceLogLine{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1879,7 @@ func (x *ServiceLogLine) String() string {
 func (*ServiceLogLine) ProtoMessage() {}
 
 func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1892,7 @@ func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogLine.ProtoReflect.Descriptor instead.
 func (*ServiceLogLine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ServiceLogLine) GetTask() string {
@@ -1744,7 +1979,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1991,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +2004,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListTasksRequest) GetService() string {
@@ -1851,7 +2086,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +2098,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +2111,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -1922,7 +2157,7 @@ type ListEndpointsRequest struct {
 
 func (x *ListEndpointsRequest) Reset() {
 	*x = ListEndpointsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2169,7 @@ func (x *ListEndpointsRequest) String() string {
 func (*ListEndpointsRequest) ProtoMessage() {}
 
 func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2182,7 @@ func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsRequest.ProtoReflect.Descriptor instead.
 func (*ListEndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListEndpointsRequest) GetNetwork() string {
@@ -1985,7 +2220,7 @@ type ListEndpointsResponse struct {
 
 func (x *ListEndpointsResponse) Reset() {
 	*x = ListEndpointsResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2232,7 @@ func (x *ListEndpointsResponse) String() string {
 func (*ListEndpointsResponse) ProtoMessage() {}
 
 func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2245,7 @@ func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsResponse.ProtoReflect.Descriptor instead.
 func (*ListEndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListEndpointsResponse) GetEndpoints() []*Endpoint {
@@ -2057,7 +2292,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2304,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2317,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *EventsRequest) GetSince() uint64 {
@@ -2164,7 +2399,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2411,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2424,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Event) GetRevision() uint64 {
@@ -2391,7 +2626,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2638,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2651,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FieldChange) GetField() string {
@@ -2446,7 +2681,21 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\"\x1d\n" +
 	"\tObjectRef\x12\x10\n" +
-	"\x03ref\x18\x01 \x01(\tR\x03ref\"\x13\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\"V\n" +
+	"\x12ReleaseSlotRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
+	"\x18RebalanceServicesRequest\x12\x1a\n" +
+	"\bservices\x18\x01 \x03(\tR\bservices\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"z\n" +
+	"\x19RebalanceServicesResponse\x12+\n" +
+	"\x05moves\x18\x01 \x03(\v2\x15.swarmnet.v1.TaskMoveR\x05moves\x120\n" +
+	"\bservices\x18\x02 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\"B\n" +
+	"\bTaskMove\x12\x12\n" +
+	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\x13\n" +
 	"\x11GetClusterRequest\"\x9b\x01\n" +
 	"\x14UpdateClusterRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x18\n" +
@@ -2617,7 +2866,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\x96\x11\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\xd6\x12\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -2640,7 +2889,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12V\n" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
-	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
+	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
+	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12m\n" +
+	"\x11RebalanceServices\x12%.swarmnet.v1.RebalanceServicesRequest\x1a&.swarmnet.v1.RebalanceServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
 	"\fListServices\x12 .swarmnet.v1.ListServicesRequest\x1a!.swarmnet.v1.ListServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
@@ -2664,166 +2915,176 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_swarmnet_v1_control_proto_goTypes = []any{
-	(*ObjectRef)(nil),               // 0: swarmnet.v1.ObjectRef
-	(*GetClusterRequest)(nil),       // 1: swarmnet.v1.GetClusterRequest
-	(*UpdateClusterRequest)(nil),    // 2: swarmnet.v1.UpdateClusterRequest
-	(*CreateJoinTokenRequest)(nil),  // 3: swarmnet.v1.CreateJoinTokenRequest
-	(*CreateJoinTokenResponse)(nil), // 4: swarmnet.v1.CreateJoinTokenResponse
-	(*ListJoinTokensRequest)(nil),   // 5: swarmnet.v1.ListJoinTokensRequest
-	(*ListJoinTokensResponse)(nil),  // 6: swarmnet.v1.ListJoinTokensResponse
-	(*RemoveJoinTokenResponse)(nil), // 7: swarmnet.v1.RemoveJoinTokenResponse
-	(*GetJoinTokenRequest)(nil),     // 8: swarmnet.v1.GetJoinTokenRequest
-	(*GetJoinTokenResponse)(nil),    // 9: swarmnet.v1.GetJoinTokenResponse
-	(*ListNodesRequest)(nil),        // 10: swarmnet.v1.ListNodesRequest
-	(*ManagerStatus)(nil),           // 11: swarmnet.v1.ManagerStatus
-	(*ListNodesResponse)(nil),       // 12: swarmnet.v1.ListNodesResponse
-	(*UpdateNodeRequest)(nil),       // 13: swarmnet.v1.UpdateNodeRequest
-	(*RemoveNodeRequest)(nil),       // 14: swarmnet.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),      // 15: swarmnet.v1.RemoveNodeResponse
-	(*CreateNetworkRequest)(nil),    // 16: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),     // 17: swarmnet.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),    // 18: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),   // 19: swarmnet.v1.RemoveNetworkResponse
-	(*CreateServiceRequest)(nil),    // 20: swarmnet.v1.CreateServiceRequest
-	(*UpdateServiceRequest)(nil),    // 21: swarmnet.v1.UpdateServiceRequest
-	(*ListServicesRequest)(nil),     // 22: swarmnet.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),    // 23: swarmnet.v1.ListServicesResponse
-	(*WaitServiceRequest)(nil),      // 24: swarmnet.v1.WaitServiceRequest
-	(*RemoveServiceResponse)(nil),   // 25: swarmnet.v1.RemoveServiceResponse
-	(*ServiceLogsRequest)(nil),      // 26: swarmnet.v1.ServiceLogsRequest
-	(*ServiceLogLine)(nil),          // 27: swarmnet.v1.ServiceLogLine
-	(*ListTasksRequest)(nil),        // 28: swarmnet.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),       // 29: swarmnet.v1.ListTasksResponse
-	(*ListEndpointsRequest)(nil),    // 30: swarmnet.v1.ListEndpointsRequest
-	(*ListEndpointsResponse)(nil),   // 31: swarmnet.v1.ListEndpointsResponse
-	(*EventsRequest)(nil),           // 32: swarmnet.v1.EventsRequest
-	(*Event)(nil),                   // 33: swarmnet.v1.Event
-	(*FieldChange)(nil),             // 34: swarmnet.v1.FieldChange
-	nil,                             // 35: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*ClusterSpec)(nil),             // 36: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),   // 37: google.protobuf.FieldMask
-	(Role)(0),                       // 38: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),     // 39: google.protobuf.Duration
-	(*LimitedToken)(nil),            // 40: swarmnet.v1.LimitedToken
-	(Availability)(0),               // 41: swarmnet.v1.Availability
-	(NodeState)(0),                  // 42: swarmnet.v1.NodeState
-	(*Node)(nil),                    // 43: swarmnet.v1.Node
-	(*NodeSpec)(nil),                // 44: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),             // 45: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                 // 46: swarmnet.v1.Network
-	(*ServiceSpec)(nil),             // 47: swarmnet.v1.ServiceSpec
-	(ServiceMode)(0),                // 48: swarmnet.v1.ServiceMode
-	(*Service)(nil),                 // 49: swarmnet.v1.Service
-	(*timestamppb.Timestamp)(nil),   // 50: google.protobuf.Timestamp
-	(DesiredState)(0),               // 51: swarmnet.v1.DesiredState
-	(TaskState)(0),                  // 52: swarmnet.v1.TaskState
-	(*Task)(nil),                    // 53: swarmnet.v1.Task
-	(*Endpoint)(nil),                // 54: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                 // 55: swarmnet.v1.Cluster
-	(*Origin)(nil),                  // 56: swarmnet.v1.Origin
-	(*NodeDiff)(nil),                // 57: swarmnet.v1.NodeDiff
+	(*ObjectRef)(nil),                 // 0: swarmnet.v1.ObjectRef
+	(*ReleaseSlotRequest)(nil),        // 1: swarmnet.v1.ReleaseSlotRequest
+	(*RebalanceServicesRequest)(nil),  // 2: swarmnet.v1.RebalanceServicesRequest
+	(*RebalanceServicesResponse)(nil), // 3: swarmnet.v1.RebalanceServicesResponse
+	(*TaskMove)(nil),                  // 4: swarmnet.v1.TaskMove
+	(*GetClusterRequest)(nil),         // 5: swarmnet.v1.GetClusterRequest
+	(*UpdateClusterRequest)(nil),      // 6: swarmnet.v1.UpdateClusterRequest
+	(*CreateJoinTokenRequest)(nil),    // 7: swarmnet.v1.CreateJoinTokenRequest
+	(*CreateJoinTokenResponse)(nil),   // 8: swarmnet.v1.CreateJoinTokenResponse
+	(*ListJoinTokensRequest)(nil),     // 9: swarmnet.v1.ListJoinTokensRequest
+	(*ListJoinTokensResponse)(nil),    // 10: swarmnet.v1.ListJoinTokensResponse
+	(*RemoveJoinTokenResponse)(nil),   // 11: swarmnet.v1.RemoveJoinTokenResponse
+	(*GetJoinTokenRequest)(nil),       // 12: swarmnet.v1.GetJoinTokenRequest
+	(*GetJoinTokenResponse)(nil),      // 13: swarmnet.v1.GetJoinTokenResponse
+	(*ListNodesRequest)(nil),          // 14: swarmnet.v1.ListNodesRequest
+	(*ManagerStatus)(nil),             // 15: swarmnet.v1.ManagerStatus
+	(*ListNodesResponse)(nil),         // 16: swarmnet.v1.ListNodesResponse
+	(*UpdateNodeRequest)(nil),         // 17: swarmnet.v1.UpdateNodeRequest
+	(*RemoveNodeRequest)(nil),         // 18: swarmnet.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),        // 19: swarmnet.v1.RemoveNodeResponse
+	(*CreateNetworkRequest)(nil),      // 20: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),       // 21: swarmnet.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),      // 22: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),     // 23: swarmnet.v1.RemoveNetworkResponse
+	(*CreateServiceRequest)(nil),      // 24: swarmnet.v1.CreateServiceRequest
+	(*UpdateServiceRequest)(nil),      // 25: swarmnet.v1.UpdateServiceRequest
+	(*ListServicesRequest)(nil),       // 26: swarmnet.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),      // 27: swarmnet.v1.ListServicesResponse
+	(*WaitServiceRequest)(nil),        // 28: swarmnet.v1.WaitServiceRequest
+	(*RemoveServiceResponse)(nil),     // 29: swarmnet.v1.RemoveServiceResponse
+	(*ServiceLogsRequest)(nil),        // 30: swarmnet.v1.ServiceLogsRequest
+	(*ServiceLogLine)(nil),            // 31: swarmnet.v1.ServiceLogLine
+	(*ListTasksRequest)(nil),          // 32: swarmnet.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),         // 33: swarmnet.v1.ListTasksResponse
+	(*ListEndpointsRequest)(nil),      // 34: swarmnet.v1.ListEndpointsRequest
+	(*ListEndpointsResponse)(nil),     // 35: swarmnet.v1.ListEndpointsResponse
+	(*EventsRequest)(nil),             // 36: swarmnet.v1.EventsRequest
+	(*Event)(nil),                     // 37: swarmnet.v1.Event
+	(*FieldChange)(nil),               // 38: swarmnet.v1.FieldChange
+	nil,                               // 39: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                   // 40: swarmnet.v1.Service
+	(*ClusterSpec)(nil),               // 41: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),     // 42: google.protobuf.FieldMask
+	(Role)(0),                         // 43: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),       // 44: google.protobuf.Duration
+	(*LimitedToken)(nil),              // 45: swarmnet.v1.LimitedToken
+	(Availability)(0),                 // 46: swarmnet.v1.Availability
+	(NodeState)(0),                    // 47: swarmnet.v1.NodeState
+	(*Node)(nil),                      // 48: swarmnet.v1.Node
+	(*NodeSpec)(nil),                  // 49: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),               // 50: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                   // 51: swarmnet.v1.Network
+	(*ServiceSpec)(nil),               // 52: swarmnet.v1.ServiceSpec
+	(ServiceMode)(0),                  // 53: swarmnet.v1.ServiceMode
+	(*timestamppb.Timestamp)(nil),     // 54: google.protobuf.Timestamp
+	(DesiredState)(0),                 // 55: swarmnet.v1.DesiredState
+	(TaskState)(0),                    // 56: swarmnet.v1.TaskState
+	(*Task)(nil),                      // 57: swarmnet.v1.Task
+	(*Endpoint)(nil),                  // 58: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                   // 59: swarmnet.v1.Cluster
+	(*Origin)(nil),                    // 60: swarmnet.v1.Origin
+	(*NodeDiff)(nil),                  // 61: swarmnet.v1.NodeDiff
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
-	36, // 0: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	37, // 1: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	38, // 2: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	39, // 3: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	40, // 4: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	40, // 5: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	35, // 6: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	38, // 7: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	38, // 8: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	41, // 9: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	42, // 10: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	43, // 11: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
-	11, // 12: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	44, // 13: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	37, // 14: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	45, // 15: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	46, // 16: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	47, // 17: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	47, // 18: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	37, // 19: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	48, // 20: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	49, // 21: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	39, // 22: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	50, // 23: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	50, // 24: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	51, // 25: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	52, // 26: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	53, // 27: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	54, // 28: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	54, // 29: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	50, // 30: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	50, // 31: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	50, // 32: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	55, // 33: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	43, // 34: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	46, // 35: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	49, // 36: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	53, // 37: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	54, // 38: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	56, // 39: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	34, // 40: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	1,  // 41: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	2,  // 42: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	3,  // 43: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	5,  // 44: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,  // 45: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	8,  // 46: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	10, // 47: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,  // 48: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	13, // 49: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	14, // 50: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,  // 51: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	16, // 52: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	17, // 53: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,  // 54: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	0,  // 55: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	20, // 56: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	21, // 57: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	0,  // 58: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	22, // 59: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,  // 60: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	24, // 61: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,  // 62: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	26, // 63: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	28, // 64: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	30, // 65: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	32, // 66: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	55, // 67: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	55, // 68: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	4,  // 69: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	6,  // 70: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	7,  // 71: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	9,  // 72: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	12, // 73: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	43, // 74: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	43, // 75: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	15, // 76: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	57, // 77: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	46, // 78: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	18, // 79: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	46, // 80: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	19, // 81: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	49, // 82: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	49, // 83: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	49, // 84: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	23, // 85: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	49, // 86: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	49, // 87: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	25, // 88: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	27, // 89: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	29, // 90: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	31, // 91: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	33, // 92: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	67, // [67:93] is the sub-list for method output_type
-	41, // [41:67] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	4,  // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
+	40, // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	41, // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	42, // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	43, // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	44, // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	45, // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	45, // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	39, // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	43, // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	43, // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	46, // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	47, // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	48, // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	15, // 14: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
+	49, // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	42, // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	50, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	51, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	52, // 19: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	52, // 20: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	42, // 21: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	53, // 22: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	40, // 23: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	44, // 24: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	54, // 25: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	54, // 26: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	55, // 27: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	56, // 28: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	57, // 29: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	58, // 30: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	58, // 31: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	54, // 32: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	54, // 33: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	54, // 34: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	59, // 35: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	48, // 36: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	51, // 37: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	40, // 38: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	57, // 39: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	58, // 40: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	60, // 41: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	38, // 42: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	5,  // 43: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	6,  // 44: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	7,  // 45: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	9,  // 46: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,  // 47: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	12, // 48: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	14, // 49: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,  // 50: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	17, // 51: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	18, // 52: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,  // 53: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	20, // 54: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	21, // 55: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,  // 56: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	0,  // 57: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	24, // 58: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	25, // 59: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,  // 60: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	2,  // 61: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,  // 62: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	26, // 63: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,  // 64: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	28, // 65: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,  // 66: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	30, // 67: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	32, // 68: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	34, // 69: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	36, // 70: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	59, // 71: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	59, // 72: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	8,  // 73: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	10, // 74: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	11, // 75: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	13, // 76: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	16, // 77: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	48, // 78: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	48, // 79: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	19, // 80: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	61, // 81: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	51, // 82: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	22, // 83: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	51, // 84: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	23, // 85: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	40, // 86: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	40, // 87: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	40, // 88: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	3,  // 89: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	40, // 90: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	27, // 91: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	40, // 92: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	40, // 93: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	29, // 94: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	31, // 95: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	33, // 96: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	35, // 97: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	37, // 98: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	71, // [71:99] is the sub-list for method output_type
+	43, // [43:71] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -2833,7 +3094,7 @@ func file_swarmnet_v1_control_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_control_proto_msgTypes[33].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[37].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),
 		(*Event_Network)(nil),
@@ -2847,7 +3108,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

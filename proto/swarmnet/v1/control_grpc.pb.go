@@ -19,32 +19,34 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Control_GetCluster_FullMethodName      = "/swarmnet.v1.Control/GetCluster"
-	Control_UpdateCluster_FullMethodName   = "/swarmnet.v1.Control/UpdateCluster"
-	Control_CreateJoinToken_FullMethodName = "/swarmnet.v1.Control/CreateJoinToken"
-	Control_ListJoinTokens_FullMethodName  = "/swarmnet.v1.Control/ListJoinTokens"
-	Control_RemoveJoinToken_FullMethodName = "/swarmnet.v1.Control/RemoveJoinToken"
-	Control_GetJoinToken_FullMethodName    = "/swarmnet.v1.Control/GetJoinToken"
-	Control_ListNodes_FullMethodName       = "/swarmnet.v1.Control/ListNodes"
-	Control_GetNode_FullMethodName         = "/swarmnet.v1.Control/GetNode"
-	Control_UpdateNode_FullMethodName      = "/swarmnet.v1.Control/UpdateNode"
-	Control_RemoveNode_FullMethodName      = "/swarmnet.v1.Control/RemoveNode"
-	Control_DiffNode_FullMethodName        = "/swarmnet.v1.Control/DiffNode"
-	Control_CreateNetwork_FullMethodName   = "/swarmnet.v1.Control/CreateNetwork"
-	Control_ListNetworks_FullMethodName    = "/swarmnet.v1.Control/ListNetworks"
-	Control_GetNetwork_FullMethodName      = "/swarmnet.v1.Control/GetNetwork"
-	Control_RemoveNetwork_FullMethodName   = "/swarmnet.v1.Control/RemoveNetwork"
-	Control_CreateService_FullMethodName   = "/swarmnet.v1.Control/CreateService"
-	Control_UpdateService_FullMethodName   = "/swarmnet.v1.Control/UpdateService"
-	Control_RollbackService_FullMethodName = "/swarmnet.v1.Control/RollbackService"
-	Control_ListServices_FullMethodName    = "/swarmnet.v1.Control/ListServices"
-	Control_GetService_FullMethodName      = "/swarmnet.v1.Control/GetService"
-	Control_WaitService_FullMethodName     = "/swarmnet.v1.Control/WaitService"
-	Control_RemoveService_FullMethodName   = "/swarmnet.v1.Control/RemoveService"
-	Control_ServiceLogs_FullMethodName     = "/swarmnet.v1.Control/ServiceLogs"
-	Control_ListTasks_FullMethodName       = "/swarmnet.v1.Control/ListTasks"
-	Control_ListEndpoints_FullMethodName   = "/swarmnet.v1.Control/ListEndpoints"
-	Control_Events_FullMethodName          = "/swarmnet.v1.Control/Events"
+	Control_GetCluster_FullMethodName        = "/swarmnet.v1.Control/GetCluster"
+	Control_UpdateCluster_FullMethodName     = "/swarmnet.v1.Control/UpdateCluster"
+	Control_CreateJoinToken_FullMethodName   = "/swarmnet.v1.Control/CreateJoinToken"
+	Control_ListJoinTokens_FullMethodName    = "/swarmnet.v1.Control/ListJoinTokens"
+	Control_RemoveJoinToken_FullMethodName   = "/swarmnet.v1.Control/RemoveJoinToken"
+	Control_GetJoinToken_FullMethodName      = "/swarmnet.v1.Control/GetJoinToken"
+	Control_ListNodes_FullMethodName         = "/swarmnet.v1.Control/ListNodes"
+	Control_GetNode_FullMethodName           = "/swarmnet.v1.Control/GetNode"
+	Control_UpdateNode_FullMethodName        = "/swarmnet.v1.Control/UpdateNode"
+	Control_RemoveNode_FullMethodName        = "/swarmnet.v1.Control/RemoveNode"
+	Control_DiffNode_FullMethodName          = "/swarmnet.v1.Control/DiffNode"
+	Control_CreateNetwork_FullMethodName     = "/swarmnet.v1.Control/CreateNetwork"
+	Control_ListNetworks_FullMethodName      = "/swarmnet.v1.Control/ListNetworks"
+	Control_GetNetwork_FullMethodName        = "/swarmnet.v1.Control/GetNetwork"
+	Control_RemoveNetwork_FullMethodName     = "/swarmnet.v1.Control/RemoveNetwork"
+	Control_CreateService_FullMethodName     = "/swarmnet.v1.Control/CreateService"
+	Control_UpdateService_FullMethodName     = "/swarmnet.v1.Control/UpdateService"
+	Control_ReleaseSlot_FullMethodName       = "/swarmnet.v1.Control/ReleaseSlot"
+	Control_RebalanceServices_FullMethodName = "/swarmnet.v1.Control/RebalanceServices"
+	Control_RollbackService_FullMethodName   = "/swarmnet.v1.Control/RollbackService"
+	Control_ListServices_FullMethodName      = "/swarmnet.v1.Control/ListServices"
+	Control_GetService_FullMethodName        = "/swarmnet.v1.Control/GetService"
+	Control_WaitService_FullMethodName       = "/swarmnet.v1.Control/WaitService"
+	Control_RemoveService_FullMethodName     = "/swarmnet.v1.Control/RemoveService"
+	Control_ServiceLogs_FullMethodName       = "/swarmnet.v1.Control/ServiceLogs"
+	Control_ListTasks_FullMethodName         = "/swarmnet.v1.Control/ListTasks"
+	Control_ListEndpoints_FullMethodName     = "/swarmnet.v1.Control/ListEndpoints"
+	Control_Events_FullMethodName            = "/swarmnet.v1.Control/Events"
 )
 
 // ControlClient is the client API for Control service.
@@ -122,7 +124,12 @@ type ControlClient interface {
 	CreateService(ctx context.Context, in *CreateServiceRequest, opts ...grpc.CallOption) (*Service, error)
 	// UpdateService changes the spec of a service. If the tasks must change, they are replaced as in ServiceSpec.update.
 	UpdateService(ctx context.Context, in *UpdateServiceRequest, opts ...grpc.CallOption) (*Service, error)
-	// RollbackService restores the spec from before the last update.
+	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there.
+	ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest, opts ...grpc.CallOption) (*Service, error)
+	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
+	RebalanceServices(ctx context.Context, in *RebalanceServicesRequest, opts ...grpc.CallOption) (*RebalanceServicesResponse, error)
+	// RollbackService returns to the last version of the tasks that worked, and keeps the replicas and the policy. If
+	// there is no such version, it undoes the last change.
 	RollbackService(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Service, error)
 	// ListServices returns all services, without those that are being removed.
 	ListServices(ctx context.Context, in *ListServicesRequest, opts ...grpc.CallOption) (*ListServicesResponse, error)
@@ -325,6 +332,26 @@ func (c *controlClient) UpdateService(ctx context.Context, in *UpdateServiceRequ
 	return out, nil
 }
 
+func (c *controlClient) ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest, opts ...grpc.CallOption) (*Service, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Service)
+	err := c.cc.Invoke(ctx, Control_ReleaseSlot_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) RebalanceServices(ctx context.Context, in *RebalanceServicesRequest, opts ...grpc.CallOption) (*RebalanceServicesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RebalanceServicesResponse)
+	err := c.cc.Invoke(ctx, Control_RebalanceServices_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) RollbackService(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Service, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Service)
@@ -508,7 +535,12 @@ type ControlServer interface {
 	CreateService(context.Context, *CreateServiceRequest) (*Service, error)
 	// UpdateService changes the spec of a service. If the tasks must change, they are replaced as in ServiceSpec.update.
 	UpdateService(context.Context, *UpdateServiceRequest) (*Service, error)
-	// RollbackService restores the spec from before the last update.
+	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there.
+	ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error)
+	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
+	RebalanceServices(context.Context, *RebalanceServicesRequest) (*RebalanceServicesResponse, error)
+	// RollbackService returns to the last version of the tasks that worked, and keeps the replicas and the policy. If
+	// there is no such version, it undoes the last change.
 	RollbackService(context.Context, *ObjectRef) (*Service, error)
 	// ListServices returns all services, without those that are being removed.
 	ListServices(context.Context, *ListServicesRequest) (*ListServicesResponse, error)
@@ -591,6 +623,12 @@ func (UnimplementedControlServer) CreateService(context.Context, *CreateServiceR
 }
 func (UnimplementedControlServer) UpdateService(context.Context, *UpdateServiceRequest) (*Service, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpdateService not implemented")
+}
+func (UnimplementedControlServer) ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseSlot not implemented")
+}
+func (UnimplementedControlServer) RebalanceServices(context.Context, *RebalanceServicesRequest) (*RebalanceServicesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RebalanceServices not implemented")
 }
 func (UnimplementedControlServer) RollbackService(context.Context, *ObjectRef) (*Service, error) {
 	return nil, status.Error(codes.Unimplemented, "method RollbackService not implemented")
@@ -946,6 +984,42 @@ func _Control_UpdateService_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_ReleaseSlot_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseSlotRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ReleaseSlot(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ReleaseSlot_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ReleaseSlot(ctx, req.(*ReleaseSlotRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_RebalanceServices_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RebalanceServicesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).RebalanceServices(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_RebalanceServices_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).RebalanceServices(ctx, req.(*RebalanceServicesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_RollbackService_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ObjectRef)
 	if err := dec(in); err != nil {
@@ -1168,6 +1242,14 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "UpdateService",
 			Handler:    _Control_UpdateService_Handler,
+		},
+		{
+			MethodName: "ReleaseSlot",
+			Handler:    _Control_ReleaseSlot_Handler,
+		},
+		{
+			MethodName: "RebalanceServices",
+			Handler:    _Control_RebalanceServices_Handler,
 		},
 		{
 			MethodName: "RollbackService",

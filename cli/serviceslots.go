@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+func (a *app) serviceReleaseCmd() *cobra.Command {
+	var node string
+	cmd := &cobra.Command{
+		Use: "release SERVICE.SLOT…", Short: "Let slots that wait for their node start elsewhere, without their data",
+		Long: `A slot with a volume stays on its node, and waits while that node is away or drained. This command ends
+the wait: the slot starts on another node, where its volume is empty unless you have copied it.
+
+The volume on the old node is not removed. If that node is only cut off, its task runs on until it returns.`,
+		Example: "  swarmnet service release db.1\n  swarmnet service release --node n3 db.1",
+		Args:    atLeast("SERVICE.SLOT"), ValidArgsFunction: a.complete(0, waitingSlots),
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		requests := map[string]*pb.ReleaseSlotRequest{}
+		for _, arg := range args {
+			dot := strings.LastIndexByte(arg, '.')
+			number, err := strconv.ParseUint(arg[dot+1:], 10, 32)
+			if dot < 1 || err != nil || number == 0 {
+				return usagef("%q is not a slot: SERVICE.SLOT such as db.1 is wanted", arg)
+			}
+			requests[arg] = &pb.ReleaseSlotRequest{Service: arg[:dot], Slot: uint32(number), Node: node}
+		}
+		control, err := a.controlOfLevel(cmd, swarmnet.SlotLevel)
+		if err != nil {
+			return err
+		}
+		return a.each(args, func(arg string) error {
+			_, err := control.ReleaseSlot(cmd.Context(), requests[arg])
+			return err
+		})
+	}
+	cmd.Flags().StringVar(&node, "node", "", "node to which you have copied the data; default: any node")
+	_ = cmd.RegisterFlagCompletionFunc("node", a.complete(0, nodeNames)) // the flag exists
+	return cmd
+}
+
+func (a *app) serviceRebalanceCmd() *cobra.Command {
+	var (
+		dryRun bool
+		w      waitFlags
+	)
+	cmd := &cobra.Command{
+		Use: "rebalance [SERVICE…]", Short: "Spread the tasks of services evenly again (default: of all)",
+		Long: `Tasks do not move by themselves to a node that joins or returns. This command replaces as few as are
+needed, with the order and parallelism of each service's updates. Tasks with a volume or a writable bind mount stay.`,
+		Example:           "  swarmnet service rebalance --dry-run\n  swarmnet service rebalance web api",
+		ValidArgsFunction: a.complete(0, serviceNames),
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		control, err := a.controlOfLevel(cmd, swarmnet.SlotLevel)
+		if err != nil {
+			return err
+		}
+		r, err := control.RebalanceServices(cmd.Context(), &pb.RebalanceServicesRequest{Services: args, DryRun: dryRun})
+		if err != nil {
+			return err
+		}
+		for _, m := range r.GetMoves() {
+			fmt.Fprintln(a.stdout, printable(m.GetSlot()+": "+m.GetFrom()+" -> "+m.GetTo()))
+		}
+		if len(r.GetMoves()) == 0 && !w.quiet {
+			fmt.Fprintln(a.stderr, "no task needs to move")
+		}
+		for _, s := range r.GetServices() {
+			if err := a.wait(cmd.Context(), w, ops.Change{Service: s}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only list the tasks that would move")
+	w.add(cmd)
+	return cmd
+}
+
+// controlOfLevel connects to a cluster, which must have a feature level for a command.
+func (a *app) controlOfLevel(cmd *cobra.Command, level uint32) (pb.ControlClient, error) {
+	control, err := a.control(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	c, err := control.GetCluster(cmd.Context(), &pb.GetClusterRequest{})
+	if has := max(1, c.GetFeatureLevel()); err == nil && has < level {
+		err = fmt.Errorf("`%s` needs feature level %d, and the cluster has %d: upgrade all managers first",
+			cmd.CommandPath(), level, has)
+	}
+	return control, err
+}
+
+// waitingSlots returns the slots of which the managers say that they wait for their node.
+func waitingSlots(ctx context.Context, c pb.ControlClient) (out []ref, err error) {
+	services, err := ops.ListServices(ctx, c)
+	for _, s := range services {
+		for _, p := range s.GetStatus().GetProblems() {
+			if slot, ok := swarmnet.WaitingSlot(p.GetReason()); ok {
+				out = append(out, ref{name: slot})
+			}
+		}
+	}
+	return out, err
+}
+
+// noteStartFirst warns of a service that has two tasks on one volume during an update or a rollback.
+func (a *app) noteStartFirst(m *pb.ServiceSpec) {
+	s, _ := wire.ServiceSpecFromProto(m) // a spec that this version cannot read gets no warning
+	both := (s.Update.Order == swarmnet.StartFirst || s.Rollback.Order == swarmnet.StartFirst) && !s.KeepAddresses
+	if volumes := s.Task.WritableVolumes(); both && len(volumes) > 0 {
+		fmt.Fprintf(a.stderr, "warning: with start-first, two tasks write to volume %s at the same time: "+
+			"use stop-first, unless the program allows that\n", printable(volumes[0]))
+	}
+}

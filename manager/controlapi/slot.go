@@ -1,0 +1,90 @@
+package controlapi
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*pb.Service, error) {
+	v, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	svc, err := found(v.FindService(req.GetService()))
+	var node swarmnet.Node
+	if err == nil && req.GetNode() != "" {
+		node, err = found(v.FindNode(req.GetNode()))
+	}
+	if err == nil {
+		v, _, err = s.write(ctx, state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return serviceNow(v, svc), nil
+}
+
+func (s *Server) RebalanceServices(ctx context.Context,
+	req *pb.RebalanceServicesRequest) (*pb.RebalanceServicesResponse, error) {
+	v, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ids, err := toRebalance(v, req.GetServices())
+	if err != nil {
+		return nil, err
+	}
+	out, tasks := &pb.RebalanceServicesResponse{}, map[swarmnet.ServiceID][]swarmnet.TaskID{}
+	for _, m := range scheduler.Rebalance(state.NewDraft(v, time.Now()), ids) {
+		from, _ := v.Node(m.Task.Node)
+		to, _ := v.Node(m.To)
+		out.Moves = append(out.Moves, &pb.TaskMove{Slot: m.Task.SlotName(), From: from.Name(), To: to.Name()})
+		tasks[m.Task.Service] = append(tasks[m.Task.Service], m.Task.ID)
+	}
+	for _, id := range ids {
+		if len(tasks[id]) == 0 || req.GetDryRun() {
+			continue
+		}
+		now, _, err := s.write(ctx, state.RebalanceService{ID: id, Tasks: tasks[id]})
+		if err != nil {
+			return nil, err
+		}
+		svc, _ := v.Service(id)
+		out.Services = append(out.Services, serviceNow(now, svc))
+	}
+	return out, nil
+}
+
+// toRebalance returns the services that refs name, or all that can be rebalanced.
+func toRebalance(v *state.State, refs []string) (ids []swarmnet.ServiceID, err error) {
+	for svc := range v.Services() {
+		if len(refs) == 0 && svc.Spec.Mode.HasSlots() && svc.Update.Settled() && !svc.Removing {
+			ids = append(ids, svc.ID)
+		}
+	}
+	for _, ref := range refs {
+		svc, err := found(v.FindService(ref))
+		switch {
+		case err != nil:
+			return nil, err
+		case !svc.Spec.Mode.HasSlots():
+			const text = "service %s is %s: only replicated ones can be rebalanced"
+			return nil, status.Errorf(codes.FailedPrecondition, text, svc.Spec.Name, svc.Spec.Mode)
+		case !svc.Update.Settled():
+			const text = "service %s has an update that has not ended"
+			return nil, status.Errorf(codes.FailedPrecondition, text, svc.Spec.Name)
+		case !slices.Contains(ids, svc.ID):
+			ids = append(ids, svc.ID)
+		}
+	}
+	return ids, nil
+}
