@@ -193,6 +193,9 @@ func (s *State) FreeAddr(network swarmnet.NetworkID, is6 bool, now time.Time) (a
 	}
 	for q := range s.queue.prefix(k + sep) {
 		at := time.Unix(0, int64(binary.BigEndian.Uint64([]byte(q[len(q)-24:])))).UTC()
+		if awaited := s.policyAwaits(network); awaited.After(at) {
+			at = awaited
+		}
 		if at.After(now) {
 			return netip.Addr{}, at
 		}

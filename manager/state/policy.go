@@ -71,7 +71,7 @@ func policyEntries(v swarmnet.Service, out emit) {
 }
 
 // policyRest returns the additional rest of a network's freed addresses. A node without a session still allows the
-// address of a task that has ended. No other task may get it before that node's tasks are given up.
+// address of a task that has ended. No other task may get it before that node is down.
 func (s *State) policyRest(network string) time.Duration {
 	if ingress, _ := s.index[byIngress].get(""); network == ingress {
 		network = ""
@@ -80,4 +80,17 @@ func (s *State) policyRest(network string) time.Duration {
 		return s.cluster.v.Spec.DownAfter
 	}
 	return 0
+}
+
+// policyAwaits returns the time until which a node with outdated policies may stay in use, because it is awaited.
+func (s *State) policyAwaits(network swarmnet.NetworkID) (until time.Time) {
+	if s.policyRest(string(network)) == 0 {
+		return until
+	}
+	for n := range s.Nodes() {
+		if n.Status.State == swarmnet.NodeDisconnected && n.Status.Awaited.After(until) {
+			until = n.Status.Awaited
+		}
+	}
+	return until
 }

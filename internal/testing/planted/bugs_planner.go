@@ -5,7 +5,7 @@ func plannerBugs() []Bug {
 	scripts := Test{"manager/planner", "TestScripts"}
 	return []Bug{{
 		Name: "orchestrator-host-ports-start-first", File: "manager/orchestrator/rollout.go",
-		Old:  "	if len(state.HostPorts(s.Ports)) > 0 {\n		r.order",
+		Old:  "	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepAddresses {\n		r.order",
 		New:  "	if false {\n		r.order",
 		Test: scripts,
 		Why:  "The update of a service whose ports of the hosts are taken on every node, by itself, never ends.",
@@ -72,7 +72,8 @@ func plannerBugs() []Bug {
 		Why:  "A task gets the address of its gateway.",
 	}, {
 		Name: "orchestrator-two-in-a-slot", File: "manager/orchestrator/slot.go",
-		Old:  "	if slices.ContainsFunc(sl.tasks, s.blocks) {\n		return swarmnet.DesireReady\n	}\n",
+		Old:  "	if slices.ContainsFunc(sl.tasks, s.blocks) || ",
+		New:  "	if ",
 		Test: scripts,
 		Why:  "With stop-first, old and new task run at once.",
 	}, {
@@ -125,7 +126,7 @@ func plannerBugs() []Bug {
 		Why:  "A failed update is not rolled back.",
 	}, {
 		Name: "scheduler-all-on-one-node", File: "manager/scheduler/plan.go",
-		Old:  "				g.load.Add(best.ID, 1)\n				p.reserve(t, best.ID)\n				p.total[best.ID]++\n",
+		Old:  "			g.load.Add(best.ID, 1)\n",
 		Test: scripts,
 		Why:  "All tasks of one plan go to one node.",
 	}, {

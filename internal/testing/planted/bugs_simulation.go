@@ -4,14 +4,39 @@ package main
 // partitioned and healed.
 func simulationBugs() []Bug {
 	cutAndHeal := Test{"internal/testing/simulation", "TestCutAndHeal/first"}
+	data := Test{"internal/testing/simulation", "TestDataIsSafe"}
 	return []Bug{{
+		Name: "data-two-writers", File: "agent/task/precedes.go",
+		Old:  "		return next.Spec.HasData()\n",
+		New:  "		return false\n",
+		Test: data,
+		Why:  "After a restore, a task starts on the volume of one that still stops.",
+	}, {
+		Name: "data-leaves-its-volume", File: "manager/scheduler/home.go",
+		Old:  "	case t.Spec.Pinned():\n",
+		New:  "	case false:\n",
+		Test: data,
+		Why:  "A drain gives a database an empty volume.",
+	}, {
+		Name: "data-fenced-too-early", File: "manager/orchestrator/lost.go",
+		Old:  "			up = s.fenced(t, n.Status.Since)\n",
+		New:  "			up = n.ID != \"\"\n",
+		Test: data,
+		Why:  "The successor of a fenced task starts while that still writes.",
+	}, {
+		Name: "data-given-up-for-nothing", File: "manager/orchestrator/lost.go",
+		Old:  "		up := removed\n",
+		New:  "		up := true\n",
+		Test: data,
+		Why:  "An outage ends a task that can only start again in the same place.",
+	}, {
 		Name: "cut-withdraw-what-ended", File: "agent/task/decide.go",
 		Old:  "	if in.Told.Terminal() {\n		return gossip.EndpointUnknown\n	}\n	return gossip.EndpointDraining\n",
 		New:  "	return gossip.EndpointUnknown\n",
 		Test: Test{"agent/task", "TestDecide"},
 		Why:  "A task that ends while no manager answers stays in names and balancers: without a row the managers' word counts.",
 	}, {
-		Name: "cut-no-grace-for-a-new-leader", File: "manager/orchestrator/plan.go",
+		Name: "cut-no-grace-for-a-new-leader", File: "manager/orchestrator/nodes.go",
 		Old:  "	if again := p.leaderSince.Add(min(d, reconnectTime)); again.After(end) {\n		end = again\n	}\n",
 		Test: Test{"manager/planner", "TestScripts/grace"},
 		Why:  "A node that lost its session before there was no leader for long is given up by the next one at once, though it is well.",

@@ -23,9 +23,8 @@ func stateBugs() []Bug {
 		Why:  "The allocator proposes addresses that still rest, over and over.",
 	}, {
 		Name: "state-forget-freeing", File: dir + "/apply_task.go",
-		Old: "	put(x, t)\n	for _, e := range x.s.endpointsOf(t.ID) {\n" +
-			"		remove[swarmnet.Endpoint](x, e.ID)\n	}\n}\n\nfunc (c SetTaskMessage)",
-		New:  "	put(x, t)\n}\n\nfunc (c SetTaskMessage)",
+		Old:  "	endpoints := x.s.endpointsOf(t.ID)\n",
+		New:  "	var endpoints []swarmnet.Endpoint\n",
 		Test: Test{"manager/planner", "TestScripts"},
 		Why:  "A task that ended keeps its addresses until it is forgotten.",
 	}, {
