@@ -43,7 +43,7 @@ func TestE2ESlotStaysWithItsData(t *testing.T) {
 
 	c.bash("n1", "swarmnet node update --availability drain --wait n2 2>&1", "service release db.1", "n2 is empty")
 	c.bash("n2", "ls /run/db1 | xargs | grep -x log")
-	c.awaitOutput("n1", where, "^ Pending")
+	c.awaitOutput("n1", where, "^Pending")
 	c.refused("n1", 2, []string{"is not a slot"}, "service", "release", "db")
 	c.bash("n1", "swarmnet __complete service release ''", "db.1")
 	c.must("n1", "service", "release", "--node", "n3", "db.1")
