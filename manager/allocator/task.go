@@ -12,13 +12,14 @@ import (
 
 // tasks allocates the endpoints of all new tasks.
 func (p *planner) tasks() {
-	var todo []swarmnet.Task
+	var todo []swarmnet.TaskID
 	for t := range p.d.View().WaitingTasks(swarmnet.TaskNew) {
 		if t.Desired <= swarmnet.DesireRunning {
-			todo = append(todo, t)
+			todo = append(todo, t.ID)
 		}
 	}
-	for _, t := range todo {
+	for _, id := range todo {
+		t, _ := p.d.View().Task(id)
 		endpoints, why := p.endpoints(t)
 		if why == "" {
 			if r := p.d.Do(state.AllocateTask{Task: t.ID, Endpoints: endpoints}); r.Err == nil {

@@ -20,8 +20,13 @@ type slot struct {
 	frozen bool // the node accepts no new tasks now, so the existing task is not replaced
 }
 
-func (s *slot) current() []swarmnet.Task {
-	return slices.DeleteFunc(slices.Clone(s.tasks), func(t swarmnet.Task) bool { return t.Desired > swarmnet.DesireRunning })
+func (s *slot) current() (out []swarmnet.Task) {
+	for i := range s.tasks {
+		if s.tasks[i].Desired <= swarmnet.DesireRunning {
+			out = append(out, s.tasks[i])
+		}
+	}
+	return out
 }
 
 func (s *slot) hasCurrent() bool {

@@ -11,10 +11,10 @@ import (
 // Run plans on a draft. If it cannot place a task, it records the reason in the task and tries again after the next
 // change.
 func Run(d *state.Draft) {
-	var todo []swarmnet.Task
+	var todo []swarmnet.TaskID
 	for t := range d.View().WaitingTasks(swarmnet.TaskPending) {
 		if t.Desired <= swarmnet.DesireRunning {
-			todo = append(todo, t)
+			todo = append(todo, t.ID)
 		}
 	}
 	if len(todo) == 0 {
@@ -22,8 +22,12 @@ func Run(d *state.Draft) {
 	}
 	p := newPlanner(d)
 	// Tasks that have only one possible node go first, so that others do not take its room.
-	todo = slices.DeleteFunc(todo, p.placeAtHome)
-	for _, t := range todo {
+	todo = slices.DeleteFunc(todo, func(id swarmnet.TaskID) bool {
+		t, _ := d.View().Task(id)
+		return p.placeAtHome(t)
+	})
+	for _, id := range todo {
+		t, _ := d.View().Task(id)
 		p.place(t)
 	}
 }
