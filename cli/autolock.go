@@ -41,6 +41,9 @@ Like docker swarm unlock.`,
 }
 
 func (a *app) unlock(ctx context.Context, file string) error {
+	if file == "" {
+		return usagef("--key-file is empty: name a file, or - for the standard input")
+	}
 	local, err := a.local(ctx)
 	if err != nil {
 		return err

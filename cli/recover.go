@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
@@ -120,12 +119,16 @@ func (a *app) clusterBackupCmd() *cobra.Command {
 		if _, err := os.Lstat(args[0]); err == nil && args[0] != "-" {
 			return fmt.Errorf("%s exists: choose another name", args[0])
 		}
+		if err := checkPassphraseFile(cmd, secret); err != nil {
+			return err
+		}
 		var passphrase string
 		if seal || secret != "" {
-			var err error
-			if passphrase, err = a.passphrase(secret, true); err != nil {
+			forms, err := a.passphrases(cmd.Context(), secret, true)
+			if err != nil {
 				return err
 			}
+			passphrase = forms[0]
 		}
 		if args[0] == "-" {
 			return a.backup(cmd.Context(), a.stdout, passphrase)
@@ -142,7 +145,8 @@ func (a *app) clusterBackupCmd() *cobra.Command {
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	addJSONFlag(cmd, &format)
 	cmd.Flags().BoolVar(&seal, "seal", false, "seal the backup with a passphrase, which is asked for")
-	cmd.Flags().StringVar(&secret, "passphrase-file", "", "seal the backup with the passphrase in this file")
+	cmd.Flags().StringVar(&secret, "passphrase-file", "",
+		"seal the backup with the passphrase in this file, or - for the standard input")
 	return cmd
 }
 
@@ -217,16 +221,22 @@ func (a *app) clusterRestoreCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := checkPassphraseFile(cmd, secret); err != nil {
+			return err
+		}
+		if args[0] == "-" && secret == "-" {
+			return usagef("the backup and its passphrase cannot both be on the standard input: name a file for one")
+		}
 		in, closeIn, err := a.openInput(args[0])
 		if err != nil {
 			return err
 		}
 		defer closeIn()
-		h, image, err := backup.Open(in, func() (string, error) {
+		h, image, err := backup.OpenWithAny(in, func() ([]string, error) {
 			if args[0] == "-" && secret == "" {
-				return "", usagef("the backup is sealed: give its passphrase with --passphrase-file")
+				return nil, usagef("the backup is sealed: give its passphrase with --passphrase-file")
 			}
-			return a.passphrase(secret, false)
+			return a.passphrases(cmd.Context(), secret, false)
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
@@ -243,7 +253,8 @@ func (a *app) clusterRestoreCmd() *cobra.Command {
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	addJSONFlag(cmd, &format)
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "leave the cluster that the node is in, and restore although a manager of the backup's cluster answers")
-	cmd.Flags().StringVar(&secret, "passphrase-file", "", "file with the passphrase of a sealed backup (default: it is asked for)")
+	cmd.Flags().StringVar(&secret, "passphrase-file", "",
+		"file with the passphrase of a sealed backup, or - for the standard input (default: it is asked for)")
 	joinFlags(cmd, &listen, &advertise, &availability)
 	return cmd
 }
@@ -263,7 +274,7 @@ func (a *app) openInput(name string) (io.Reader, func(), error) {
 	return f, func() { f.Close() }, nil
 }
 
-const restoreChunk = 256 << 10 // octets
+const restoreChunk = 32 << 10 // octets
 
 // restore sends a backup to the daemon. The daemon changes nothing before it has seen the end, which it does not see if the file is damaged.
 func (a *app) restore(ctx context.Context, options *pb.RestoreOptions, image io.Reader) (*pb.RecoveryResponse, error) {
@@ -285,54 +296,14 @@ func (a *app) restore(ctx context.Context, options *pb.RestoreOptions, image io.
 			return nil, err
 		}
 		b := make([]byte, restoreChunk)
-		n, err := io.ReadFull(image, b)
+		n, err := image.Read(b)
 		if n == 0 && errors.Is(err, io.EOF) {
 			break
 		}
-		if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
 		m = &pb.RestoreRequest{Data: b[:n]}
 	}
 	return stream.CloseAndRecv()
-}
-
-// passphrase reads a passphrase from a file, the terminal or the first line of the input. A new one is asked for twice.
-func (a *app) passphrase(file string, isNew bool) (string, error) {
-	var secret string
-	in, terminal := a.stdin.(*os.File)
-	switch {
-	case file != "":
-		b, err := os.ReadFile(file)
-		if err != nil {
-			return "", fmt.Errorf("cannot read the passphrase: %w", err)
-		}
-		secret = string(b)
-	case terminal && term.IsTerminal(int(in.Fd())):
-		ask := func(what string) (string, error) {
-			fmt.Fprint(a.stderr, what)
-			b, err := term.ReadPassword(int(in.Fd()))
-			fmt.Fprintln(a.stderr)
-			return string(b), err
-		}
-		var err error
-		if secret, err = ask("Passphrase of the backup: "); err != nil {
-			return "", fmt.Errorf("cannot read the passphrase: %w", err)
-		}
-		if isNew {
-			if again, err := ask("Once more: "); err != nil || again != secret {
-				return "", errors.New("the two passphrases differ: nothing was written")
-			}
-		}
-	default:
-		line, err := bufio.NewReader(a.stdin).ReadString('\n')
-		if err != nil && !errors.Is(err, io.EOF) {
-			return "", fmt.Errorf("cannot read the passphrase: %w", err)
-		}
-		secret = line
-	}
-	if secret = strings.TrimRight(secret, "\r\n"); secret == "" {
-		return "", usagef("the passphrase is empty: give it with --passphrase-file, or on the standard input")
-	}
-	return secret, nil
 }

@@ -105,7 +105,12 @@ func TestE2ERestore(t *testing.T) {
 	c.must("n1", "cluster", "backup", "--passphrase-file", secret, file)
 	c.refused("n1", 1, []string{"exists"}, "cluster", "backup", file)
 	c.refused("n1", 1, []string{"already part of a cluster", "--force"}, "cluster", "restore", "--passphrase-file", secret, file)
+	c.must("n1", "cluster", "backup", file+".open")
 	c.must("n1", "cluster", "leave", "--force")
+	for _, missing := range []string{"4", "100"} {
+		c.bash("n1", "head -c -"+missing+" "+file+".open | timeout 60 swarmnet cluster restore - 2>&1 || true",
+			"cut short or damaged")
+	}
 
 	l := c.load(50, web("n2"))
 	l.row(time.Now(), labtest.Load(100))

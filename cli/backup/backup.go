@@ -82,17 +82,25 @@ func (w *Writer) Close() error {
 // Open reads the header of a backup, and returns it with the image. The image ends with io.EOF only if all was as it was written. passphrase is called if
 // the backup is sealed.
 func Open(r io.Reader, passphrase func() (string, error)) (Header, io.Reader, error) {
+	return OpenWithAny(r, func() ([]string, error) {
+		secret, err := passphrase()
+		return []string{secret}, err
+	})
+}
+
+// OpenWithAny is like Open, but tries several passphrases in turn.
+func OpenWithAny(r io.Reader, passphrases func() ([]string, error)) (Header, io.Reader, error) {
 	in := bufio.NewReader(r)
 	start, err := in.Peek(len(ageMagic))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return Header{}, nil, err
 	}
 	if string(start) == ageMagic {
-		secret, err := passphrase()
+		secrets, err := passphrases()
 		if err != nil {
 			return Header{}, nil, err
 		}
-		opened, err := unseal(in, secret)
+		opened, err := unseal(in, secrets)
 		if err != nil {
 			return Header{}, nil, err
 		}
@@ -123,12 +131,16 @@ func Open(r io.Reader, passphrase func() (string, error)) (Header, io.Reader, er
 	return h, image, nil
 }
 
-func unseal(r io.Reader, passphrase string) (io.Reader, error) {
-	id, err := age.NewScryptIdentity(passphrase)
-	if err != nil {
-		return nil, err
+func unseal(r io.Reader, passphrases []string) (io.Reader, error) {
+	var ids []age.Identity
+	for _, p := range passphrases {
+		id, err := age.NewScryptIdentity(p)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
 	}
-	opened, err := age.Decrypt(r, id)
+	opened, err := age.Decrypt(r, ids...)
 	var wrong *age.NoIdentityMatchError
 	switch {
 	case errors.As(err, &wrong):
@@ -157,7 +169,7 @@ type whole struct{ r io.Reader }
 func (w whole) Read(b []byte) (int, error) {
 	n, err := w.r.Read(b)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: %w", errCut, err)
+		err = fmt.Errorf("%w: %v", errCut, err) // callers of io.ReadFull take io.ErrUnexpectedEOF for the end
 	}
 	return n, err
 }
