@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // writeFunc writes lines. It returns the size of the complete lines that it has written.
@@ -29,7 +31,7 @@ func openTarget(target string) (writeFunc, error) {
 		return nil, errors.New("syslog or an absolute path is wanted")
 	}
 	// A full disk must not keep the node down.
-	if _, err := write(nil); err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+	if _, err := write(nil); err != nil && !atomicfile.DiskFull(err) {
 		return nil, err
 	}
 	return write, nil

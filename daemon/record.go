@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,13 +41,39 @@ func loadRecord(dataDir string) (r record, ok bool, err error) {
 	return r, true, nil
 }
 
-// saveRecord replaces the record atomically. After a crash, the file has either the old or the new content.
+// saveRecord replaces the record atomically, unless it is unchanged. After a crash, the file has either the old or the
+// new content. On a full disk, it overwrites the file, because a daemon must start there, too.
 func saveRecord(dataDir string, r record) error {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err
 	}
-	return writeFileSync(recordPath(dataDir), b)
+	path := recordPath(dataDir)
+	old, _ := os.ReadFile(path)
+	if bytes.Equal(bytes.TrimSpace(old), b) {
+		return nil
+	}
+	err = writeFileSync(path, b)
+	if atomicfile.DiskFull(err) && max(len(old), len(b)) <= sector {
+		padding := bytes.Repeat([]byte(" "), max(0, len(old)-len(b)))
+		if overwrite(path, append(b, padding...)) == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// sector is the number of bytes that a disk writes atomically.
+const sector = 512
+
+// overwrite writes to the beginning of an existing file, which needs no new block on most file systems.
+func overwrite(path string, b []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_SYNC, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	return errors.Join(err, f.Close())
 }
 
 func writeFileSync(path string, b []byte) error {

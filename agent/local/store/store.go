@@ -15,6 +15,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 // Store has the current state and its files. It is safe for concurrent use.
@@ -91,21 +92,30 @@ func (s *Store) Read() local.State {
 }
 
 // Step applies an operation f to the state. The new state is on disk when Step returns. After an error, nothing has
-// changed.
+// changed. A full disk is no error, because the node must go on: a later step then writes the state.
 func (s *Store) Step(f func(local.State) (local.State, error)) (local.State, error) {
-	return s.StepFrom("", f)
+	return s.step("", f, true)
 }
 
-// StepFrom is Step for the request of a user. from describes that user in the events.
+// StepFrom is Step for the request of a user, and fails on a full disk. from describes that user in the events.
 func (s *Store) StepFrom(from string, f func(local.State) (local.State, error)) (local.State, error) {
+	return s.step(from, f, false)
+}
+
+func (s *Store) step(from string, f func(local.State) (local.State, error), mayDefer bool) (local.State, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next, err := f(s.state)
 	if err != nil {
 		return s.state, err
 	}
+	wasSaved := len(s.doubt) == 0
 	changed, err := s.write(next)
-	if err != nil {
+	if mayDefer && atomicfile.DiskFull(err) {
+		if wasSaved {
+			s.log.Warn("changes are kept in memory until the disk has space", "err", err)
+		}
+	} else if err != nil {
 		if _, undo := s.write(s.state); undo != nil { // every later step tries again
 			s.log.Error("cannot undo a change on the disk that failed in part", "err", undo)
 		}
@@ -143,21 +153,19 @@ func lastingNetwork(a local.Network, b *local.Network) bool {
 // write writes the differences between next and the current state to disk, and objects whose file may be outdated.
 func (s *Store) write(next local.State) (changed bool, err error) {
 	nets, boxes := next.Touched()
-	n, err := save(s, networks, nets, s.state.Networks, next.Networks, lastingNetwork)
+	n, err := save(s, nil, networks, nets, s.state.Networks, next.Networks, lastingNetwork)
+	b, err := save(s, err, sandboxes, boxes, s.state.Sandboxes, next.Sandboxes, lastingSandbox)
 	if err != nil {
-		return false, err
-	}
-	b, err := save(s, sandboxes, boxes, s.state.Sandboxes, next.Sandboxes, lastingSandbox)
-	if err != nil {
-		return false, err
+		return n || b, fmt.Errorf("the node's own networks and sandboxes cannot be kept on the disk: %w", err)
 	}
 	clear(s.doubt)
 	return n || b, nil
 }
 
 // save writes the changed objects with the given ids, and those whose file may be outdated. It reports whether any
-// object has changed.
-func save[K ~string, V any](s *Store, folder string, ids []K, was, is map[K]V, lasting func(a V, b *V) bool) (changed bool, err error) {
+// object has changed. After an error, also the earlier one in err, it only marks the files as outdated.
+func save[K ~string, V any](s *Store, err error, folder string, ids []K, was, is map[K]V,
+	lasting func(a V, b *V) bool) (changed bool, _ error) {
 	for k := range s.doubt {
 		if k.folder == folder {
 			ids = append(ids, K(k.id))
@@ -168,27 +176,25 @@ func save[K ~string, V any](s *Store, folder string, ids []K, was, is map[K]V, l
 		k := key{folder, string(id)}
 		old, had := was[id]
 		v, there := is[id]
-		switch {
-		case s.doubt[k]:
-		case !there && !had, there && had && reflect.DeepEqual(old, v):
+		same := there == had && reflect.DeepEqual(old, v)
+		if same && !s.doubt[k] {
 			continue
 		}
-		changed = true
+		changed = changed || !same
 		sync := s.doubt[k] || !had || there && lasting(old, &v) || !there && lasting(old, nil)
 		s.doubt[k] = true // until the whole step has been written
-		if there {
+		switch {
+		case err != nil:
+		case there:
 			var b []byte
 			if b, err = json.MarshalIndent(v, "", "  "); err == nil {
 				err = s.disk.replace(folder, string(id), b, sync)
 			}
-		} else {
+		default:
 			err = s.disk.remove(folder, string(id), sync)
 		}
-		if err != nil {
-			return changed, fmt.Errorf("the node's own networks and sandboxes cannot be kept on the disk: %w", err)
-		}
 	}
-	return changed, nil
+	return changed, err
 }
 
 // Watch sends to ch after changes, until stop is called. Several changes may give one value.
