@@ -53,11 +53,18 @@ func (f *feed) latest() (tables, <-chan struct{}) {
 }
 
 // run follows the cluster until ctx ends. While that fails, the page keeps the last objects and shows the error.
-func (f *feed) run(ctx context.Context) {
-	repeat(ctx, func(ctx context.Context) {
-		f.publish(f.follow(ctx))
+// It returns an error if the managers refuse the certificate, because that is final.
+func (f *feed) run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		err := f.follow(ctx)
+		if status.Code(err) == codes.Unauthenticated {
+			return err
+		}
+		f.publish(err)
 		f.api.conn.ResetConnectBackoff() // after a long outage, gRPC would wait for minutes
-	})
+		sleep(ctx, reopenAfter, nil)
+	}
+	return nil
 }
 
 // follow publishes the cluster after each change. It returns nil if it must begin again with new lists and streams.

@@ -37,10 +37,15 @@ type Config struct {
 	// Admit checks that the client may call a gRPC method, and returns the context for its request. It may be nil.
 	Admit  func(r *http.Request, method string) (context.Context, context.CancelFunc, error)
 	Logger *slog.Logger
+
+	refused func(error) // set by Serve
 }
 
-// Serve serves the page on l until ctx ends.
+// Serve serves the page on l until ctx ends, or the managers no longer accept the certificate of c.Conn.
 func Serve(ctx context.Context, l net.Listener, c Config) error {
+	ctx, refused := context.WithCancelCause(ctx)
+	defer refused(nil)
+	c.refused = refused
 	s := &http.Server{
 		Handler: newHandler(c), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug), // strangers can cause TLS errors
@@ -48,6 +53,9 @@ func Serve(ctx context.Context, l net.Listener, c Config) error {
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("cannot serve the dashboard: %w", err)
+	}
+	if err := context.Cause(ctx); status.Code(err) == codes.Unauthenticated {
+		return err
 	}
 	return nil
 }
@@ -63,8 +71,9 @@ func newAPI(c *grpc.ClientConn) api { return api{c, pb.NewControlClient(c), pb.N
 
 func newHandler(c Config) http.Handler {
 	managers := newAPI(c.Conn)
+	stream := &streams{api: managers, refused: c.refused}
 	mux := http.NewServeMux()
-	mux.Handle("GET /v1/stream", c.guarded(pb.Control_Events_FullMethodName, (&streams{api: managers}).ServeHTTP))
+	mux.Handle("GET /v1/stream", c.guarded(pb.Control_Events_FullMethodName, stream.ServeHTTP))
 	// A trace sends packets, so other sites must not start one.
 	mux.Handle("POST /v1/trace", c.guarded(pb.Diagnosis_TraceTask_FullMethodName, managers.trace))
 	mux.Handle("POST /v1/diff", c.guarded(pb.Control_DiffNode_FullMethodName, managers.diff))

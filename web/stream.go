@@ -55,7 +55,8 @@ func (t tables) since(old tables) tables {
 // streams sends the tables to browsers as server-sent events: first all, then the changes. The browsers share one feed,
 // and a slow one skips states.
 type streams struct {
-	api api
+	api     api
+	refused func(error) // gets the error if the managers refuse the certificate
 
 	mu      sync.Mutex
 	readers int
@@ -69,7 +70,11 @@ func (s *streams) join() *feed {
 	if s.readers++; s.readers == 1 {
 		ctx, stop := context.WithCancel(context.Background())
 		s.feed, s.stop = newFeed(s.api), stop
-		go s.feed.run(ctx)
+		go func(f *feed) {
+			if err := f.run(ctx); err != nil {
+				s.refused(err)
+			}
+		}(s.feed)
 	}
 	return s.feed
 }
