@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -76,7 +77,9 @@ func (s *localServer) Unlock(ctx context.Context, req *pb.UnlockRequest) (*pb.Un
 // unlockWithFormer unlocks a node that has missed a rotation. The other managers have its key, sealed with the newest.
 func (m *member) unlockWithFormer(ctx context.Context, newest string) bool {
 	ask := func(ctx context.Context, addr string) bool {
-		conn, err := m.dial(ctx, addr)
+		// Without a quorum, no manager can renew its certificate. Only newest opens the answer.
+		all := func(swarmnet.NodeID) bool { return true }
+		conn, err := grpc.NewClient("passthrough:///"+addr, m.id.MemberDialOptions(all)...)
 		if err != nil {
 			return false
 		}
