@@ -24,8 +24,8 @@ func checkPassphraseFile(cmd *cobra.Command, file string) error {
 	return nil
 }
 
-// passphrases reads a passphrase, and returns its forms. The first one seals new backups: the decoded text, if it is
-// text. The last one has the bytes as they are, with which older versions sealed.
+// passphrases reads a passphrase, and returns its forms. The first one seals new backups: the decoded text without
+// surrounding white space, if it is text. The last one has the bytes with which older versions sealed.
 func (a *app) passphrases(ctx context.Context, file string, isNew bool) ([]string, error) {
 	b, err := a.readPassphrase(ctx, file, isNew)
 	if err != nil {
@@ -33,10 +33,10 @@ func (a *app) passphrases(ctx context.Context, file string, isNew bool) ([]strin
 	}
 	forms := []string{strings.TrimRight(string(b), "\r\n")}
 	if text, err := textfile.Decode(b); err == nil {
-		forms = slices.Compact([]string{strings.TrimRight(text, "\n"), forms[0]})
+		forms = slices.Compact([]string{strings.TrimSpace(text), forms[0]})
 	}
 	if !isNew && forms[0] == "" {
-		forms = forms[1:] // older versions took a byte-order mark alone for a passphrase
+		forms = forms[1:] // older versions took spaces or a byte-order mark for a passphrase
 	}
 	if len(forms) == 0 || forms[0] == "" {
 		return nil, usagef("the passphrase is empty: give it with --passphrase-file, or on the standard input")

@@ -17,6 +17,7 @@ func TestFormsOfAPassphrase(t *testing.T) {
 		"open sesame\r\n":          {"open sesame"},
 		"\ufeffsesame\r\n":         {"sesame", "\ufeffsesame"},
 		"\xff\xfeo\x00k\x00\n\x00": {"ok", "\xff\xfeo\x00k\x00\n\x00"},
+		"sesame \n \n":             {"sesame", "sesame \n "},
 		"two\r\nlines\r\n":         {"two\nlines", "two\r\nlines"},
 		"\x00\x81 random \n":       {"\x00\x81 random "},
 		"\ufeff\r\n":               nil,
