@@ -134,6 +134,8 @@ type Cluster struct {
 	UnlistedCertsRevoked bool
 	// SpecUpdated is the revision in which Spec was last changed. It is 0 below feature level 2.
 	SpecUpdated uint64
+	// Recovery is nil if the cluster was not recovered at SlotLevel or above.
+	Recovery *Recovery `json:",omitempty"`
 }
 
 // Token returns the join token of a role.

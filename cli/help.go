@@ -58,8 +58,9 @@ Docker has no such command.`,
 	"cluster restore": {
 		long: `Create a cluster from a file that "cluster backup" wrote, with this node as its only manager. Use it if
 all managers are lost. If one is left, run "cluster init --force-new-cluster" there instead. Workers
-that find this node at the address of a former manager follow it. If FILE is -, the backup is read from
-the standard input.
+that find this node at the address of a former manager follow it, and former managers step down. The
+command lists what is left to do. To test a backup without touching its cluster, use --trial. If FILE
+is -, the backup is read from the standard input.
 
 Docker has no such command.`,
 		example: `  swarmnet cluster restore cluster.backup

@@ -9,8 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -41,41 +39,6 @@ func (a *app) forceNewCluster(cmd *cobra.Command, listen, advertise, format stri
 		return err
 	}
 	return a.showRecovered(r, format)
-}
-
-// recovered is the output of a recovery with --format json.
-type recovered struct {
-	Node, AdvertiseAddr, ManagerToken string
-	LastChange                        time.Time
-	Damage, FormerLog                 string
-	FormerManagers                    []string
-	UnlockKey                         string
-}
-
-// showRecovered says what the new cluster has and what is left to do.
-func (a *app) showRecovered(r *pb.RecoveryResponse, format string) error {
-	if format != "" {
-		return a.printLine(recovered{
-			Node: r.GetNodeId(), AdvertiseAddr: r.GetAdvertiseAddr(), ManagerToken: r.GetManagerToken(), LastChange: r.GetLastChange().AsTime(),
-			Damage: r.GetDamage(), FormerLog: r.GetFormerLog(), FormerManagers: r.GetFormerManagers(),
-			UnlockKey: r.GetUnlockKey(),
-		})
-	}
-	out := a.stdout
-	fmt.Fprintf(out, "Cluster recovered: current node (%s) is its only manager.\nIts last change was made at %s.\n",
-		r.GetNodeId(), r.GetLastChange().AsTime().Local().Format(time.RFC3339))
-	if r.GetDamage() != "" {
-		fmt.Fprintf(out, "\nThe log was damaged, so later changes may be missing: %s\n", r.GetDamage())
-	}
-	if r.GetFormerLog() != "" {
-		fmt.Fprintf(out, "The former log is kept in %s.\n", r.GetFormerLog())
-	}
-	if former := r.GetFormerManagers(); len(former) > 0 {
-		fmt.Fprintf(out, "\nThese nodes were managers and are workers now: %s\nWhen they are back, run `swarmnet node promote`. For those that are lost, run `swarmnet node rm`.\n",
-			strings.Join(former, ", "))
-	}
-	fmt.Fprint(out, "\n", joinAdvice(swarmnet.RoleManager, r.GetManagerToken(), r.GetAdvertiseAddr()))
-	return a.appendUnlockKey(r.GetUnlockKey())
 }
 
 // addJSONFlag adds --format to a command that changes something. Templates are not possible, because an error in one
@@ -210,12 +173,18 @@ func writeNew(name string, write func(io.Writer) error) error {
 
 func (a *app) clusterRestoreCmd() *cobra.Command {
 	var (
-		force                                           bool
+		force, trial                                    bool
 		secret, listen, advertise, availability, format string
 	)
 	cmd := &cobra.Command{Use: "restore FILE", Short: "Make a cluster of a backup, with this node as its only manager", Args: exactly("FILE"), RunE: func(cmd *cobra.Command, args []string) error {
 		if err := checkJSONFlag(format); err != nil {
 			return err
+		}
+		if trial && force {
+			return usagef("--trial and --force exclude each other: a trial ends no cluster")
+		}
+		if trial && !cmd.Flags().Changed("availability") {
+			availability = "pause" // its tasks could write to the storage of the real ones
 		}
 		av, err := parseAvailability(availability)
 		if err != nil {
@@ -244,6 +213,7 @@ func (a *app) clusterRestoreCmd() *cobra.Command {
 		options := &pb.RestoreOptions{ListenAddr: listen, AdvertiseAddr: advertise, Availability: av, Force: force, Header: &pb.BackupHeader{
 			ClusterId: h.Cluster, CreatedAt: timestamppb.New(h.Created), Version: h.Version, Revision: h.Revision, Managers: h.Managers, Behind: h.Behind,
 		}}
+		options.Trial = trial
 		r, err := a.restore(cmd.Context(), options, image)
 		if err != nil {
 			return err
@@ -252,7 +222,10 @@ func (a *app) clusterRestoreCmd() *cobra.Command {
 	}}
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	addJSONFlag(cmd, &format)
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "leave the cluster that the node is in, and restore although a manager of the backup's cluster answers")
+	cmd.Flags().BoolVarP(&force, "force", "f", false,
+		"leave the cluster that the node is in, and end the managers of the backup's cluster that still answer")
+	cmd.Flags().BoolVar(&trial, "trial", false,
+		"test the backup in a separate cluster that disturbs nobody; --availability is then pause by default")
 	cmd.Flags().StringVar(&secret, "passphrase-file", "",
 		"file with the passphrase of a sealed backup, or - for the standard input (default: it is asked for)")
 	joinFlags(cmd, &listen, &advertise, &availability)
@@ -281,6 +254,16 @@ func (a *app) restore(ctx context.Context, options *pb.RestoreOptions, image io.
 	conn, err := a.dialSocket(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if options.GetTrial() {
+		info, err := pb.NewLocalClient(conn).Info(ctx, &pb.InfoRequest{})
+		if err != nil {
+			return nil, err
+		}
+		if info.GetHighestFeatureLevel() < swarmnet.SlotLevel {
+			return nil, errors.New("the daemon is older than this command, and would ignore --trial: " +
+				"restart it with this version")
+		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

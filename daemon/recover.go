@@ -111,6 +111,7 @@ func (m *member) recover(r *recovery) {
 	rec := m.record()
 	r.out, r.err = manager.ForceNewCluster(manager.Recovery{
 		DataDir: filepath.Join(m.d.cfg.DataDir, "manager"), Addr: rec.Addresses.Advertise, Now: time.Now(),
+		MaxLevel: uint32(m.d.cfg.MaxFeatureLevel),
 	}, m.id)
 	if r.err != nil {
 		m.log.Error("cannot create the new cluster", "err", r.err)
@@ -147,6 +148,10 @@ func recovered(m *member, r manager.Recovered) *pb.RecoveryResponse {
 	out := &pb.RecoveryResponse{
 		NodeId: string(m.id.NodeID()), AdvertiseAddr: m.record().Addresses.Advertise, LastChange: timestamppb.New(r.LastChange),
 		Damage: r.Damage, FormerManagers: r.Former, FormerLog: r.FormerLog, UnlockKey: r.Cluster.UnlockKey(),
+		NodesToTell: r.ToTell,
+	}
+	if !r.AwaitedUntil.IsZero() {
+		out.AwaitedUntil = timestamppb.New(r.AwaitedUntil)
 	}
 	out.WorkerToken, _ = ca.TokenFor(r.Cluster, swarmnet.RoleWorker)
 	out.ManagerToken, _ = ca.TokenFor(r.Cluster, swarmnet.RoleManager)
@@ -160,7 +165,8 @@ func (m *member) succeeded(epoch uint64) error {
 	m.epoch, m.wantRole = epoch, swarmnet.RoleWorker
 	m.mu.Unlock()
 	m.wakeForRole()
-	m.log.Error("this node is a worker now", "reason", manager.ErrSucceeded)
+	m.log.Error("this node is a worker now: if the new manager has a new address, run `swarmnet cluster join` with it",
+		"reason", manager.ErrSucceeded)
 	return m.d.renameManagerDir()
 }
 
@@ -223,6 +229,9 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	if err != nil {
 		return err
 	}
+	if opts.GetTrial() && (was != nil || opts.GetForce()) {
+		return status.Error(codes.FailedPrecondition, "a trial needs a host that is in no cluster, and is never forced")
+	}
 	if was != nil && !opts.GetForce() {
 		return needsForce("this node is already part of a cluster: restore the backup on a host that is in none, or force it, so that this node leaves its cluster")
 	}
@@ -243,6 +252,15 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	if err := d.checkPorts(addrs, cluster.Spec.DataPathPort, ingress.VNI, adviceForJoin); err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
+	var trial *swarmnet.Cluster
+	if opts.GetTrial() {
+		fresh, err := ca.NewCluster(cluster.Spec, time.Now())
+		if err != nil {
+			return err
+		}
+		fresh.Autolock, fresh.UnlockKeys = cluster.Autolock, cluster.UnlockKeys
+		cluster, trial = fresh, &fresh
+	}
 	id, node, err := ca.FirstManager(cluster, d.cfg.Hostname, availability(opts.GetAvailability()), time.Now(), addrs.advertisedHost().String())
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "the backup cannot be used: %v", err)
@@ -250,10 +268,12 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	if node.Description.Routes, err = agent.HostRoutes(); err != nil {
 		d.log.Warn("the host's routes cannot be read", "err", err)
 	}
-	if !opts.GetForce() {
+	if !opts.GetForce() && !opts.GetTrial() {
 		ask := func(ctx context.Context, addr string) bool { return answersAsManager(ctx, id, addr) }
 		if addr := firstOf(ctx, opts.GetHeader().GetManagers(), addrs.Advertise, ask); addr != "" {
-			return needsForce(fmt.Sprintf("manager %s of this cluster answers, and its state is newer than the backup: if the managers have no quorum, recover the cluster there; otherwise force the restoration", addr))
+			return needsForce("manager " + addr + " of this cluster answers, and its state is newer than the backup: " +
+				"if the managers have no quorum, recover the cluster there; to test the backup, use --trial; " +
+				"otherwise force the restoration, which ends those managers")
 		}
 	}
 	if was != nil {
@@ -268,6 +288,7 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	}
 	out, err := manager.Restore(manager.Recovery{
 		DataDir: filepath.Join(d.cfg.DataDir, "manager"), Addr: addrs.Advertise, Now: time.Now(), Identity: id,
+		MaxLevel: uint32(d.cfg.MaxFeatureLevel), Trial: trial,
 	}, copied, node)
 	if err != nil {
 		if cerr := d.clearRemains(); cerr != nil {
@@ -279,7 +300,9 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	if err := d.form(ctx, m); err != nil {
 		return err
 	}
-	return stream.SendAndClose(recovered(m, out))
+	resp := recovered(m, out)
+	resp.Trial = opts.GetTrial()
+	return stream.SendAndClose(resp)
 }
 
 // restoreReader reads the backup's data from the stream's messages after the first.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -22,6 +23,10 @@ type Recovery struct {
 	Now     time.Time
 	// Identity is the node of a Restore. It is only needed with autolock.
 	Identity *ca.Identity
+	// MaxLevel is that of Config.
+	MaxLevel uint32
+	// Trial is that of state.RecoverConfig. It is only for a Restore.
+	Trial *swarmnet.Cluster
 
 	segmentSize int64 // see raftnode.Config
 }
@@ -33,6 +38,10 @@ type Recovered struct {
 	Damage     string    // in one line; empty if there is none
 	Former     []string  // names of the former managers, which are workers now
 	FormerLog  string    // directory with the previous log; empty if there was none
+	// ToTell are the names of the nodes that cannot know the manager's address.
+	ToTell []string
+	// AwaitedUntil is the time before which no other node is given up. It is zero if none is awaited.
+	AwaitedUntil time.Time
 }
 
 // ForceNewCluster makes a manager the only one of its cluster, with all readable data of its log. No manager may be
@@ -72,8 +81,7 @@ func ForceNewCluster(r Recovery, id *ca.Identity) (Recovered, error) {
 }
 
 // Restore creates the directory of the first manager of a cluster that continues from a copy of its state. The
-// directory must be empty. The managers in the copy are not notified, because the restore may be a trial while the
-// original cluster still runs.
+// directory must be empty. Unless it is a trial, the manager announces the new cluster to those in the copy.
 func Restore(r Recovery, copied *state.State, node swarmnet.Node) (Recovered, error) {
 	r.FS = cmp.Or[vfs.FS](r.FS, vfs.OS{})
 	out, s, err := r.succeed(copied, node, nil)
@@ -86,20 +94,35 @@ func Restore(r Recovery, copied *state.State, node swarmnet.Node) (Recovered, er
 // succeed writes the log of the new group. The log takes effect when the returned identity is saved. The new manager
 // will notify the other members of the former group.
 func (r Recovery) succeed(from *state.State, node swarmnet.Node, members []raftnode.Peer) (Recovered, raftIdentity, error) {
-	next, err := from.Recover(state.RecoverConfig{At: r.Now, Node: node})
+	next, err := from.Recover(state.RecoverConfig{
+		At: r.Now, Node: node, Level: cmp.Or(r.MaxLevel, version.FeatureLevel), Trial: r.Trial,
+	})
 	if err != nil {
 		return Recovered{}, raftIdentity{}, err
 	}
 	cluster, _ := next.State.Cluster()
 	out := Recovered{Cluster: cluster, LastChange: from.LastChange()}
+	s := newRaftIdentity(next.RaftID).inNewDir(r.FS, r.DataDir)
+	_, known := from.Node(node.ID) // whether the nodes know the manager's address
 	for _, n := range next.Former {
 		out.Former = append(out.Former, n.Name())
+		s.Former = append(s.Former, formerManager{Node: n.ID, Addr: n.Description.APIAddr})
+		known = known || n.Description.APIAddr == r.Addr
+	}
+	for n := range next.State.Nodes() {
+		if n.ID != node.ID && !known {
+			out.ToTell = append(out.ToTell, n.Name())
+		}
+		if n.ID != node.ID && n.Status.Awaited.After(r.Now) {
+			out.AwaitedUntil = n.Status.Awaited
+		}
 	}
 	slices.Sort(out.Former)
-	s := newRaftIdentity(next.RaftID).inNewDir(r.FS, r.DataDir)
+	slices.Sort(out.ToTell)
 	for _, p := range members {
-		if p.NodeID != string(node.ID) {
-			s.Former = append(s.Former, formerManager{Node: swarmnet.NodeID(p.NodeID), Addr: p.Addr})
+		f := formerManager{Node: swarmnet.NodeID(p.NodeID), Addr: p.Addr}
+		if f.Node != node.ID && !slices.Contains(s.Former, f) {
+			s.Former = append(s.Former, f)
 		}
 	}
 	err = raftnode.Seed(raftnode.Config{

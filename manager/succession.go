@@ -116,11 +116,21 @@ func (s successionServer) Announce(_ context.Context, req *pb.Successor) (*pb.An
 	return &pb.AnnounceResponse{}, nil
 }
 
-// tellFormer announces the new group to the managers of the former one. It repeats this until each has received it or
-// its node was removed. They may also have formed a new group, and then never contact this manager by themselves.
+// announceEvery is the longest pause between two announcements. A former manager that returns acts alone for so long.
+const announceEvery = 10 * time.Second
+
+// tellFormer announces the new group to the managers of the former one. It repeats this until each has received it,
+// even if its node was removed. They may not know this manager's address, or have formed a new group themselves.
 func (m *Manager) tellFormer(ctx context.Context) error {
 	left := slices.Clone(m.former)
-	for pause := time.Second; len(left) > 0; pause = min(2*pause, time.Minute) {
+	if c, _ := m.View().Cluster(); c.Recovery != nil { // another manager may have made the recovery
+		for _, f := range c.Recovery.Former {
+			if !slices.Contains(left, formerManager(f)) {
+				left = append(left, formerManager(f))
+			}
+		}
+	}
+	for pause := time.Second; len(left) > 0; pause = min(2*pause, announceEvery) {
 		left = slices.DeleteFunc(left, func(f formerManager) bool { return m.announceTo(ctx, f) })
 		t := time.NewTimer(pulse.In(pause))
 		select {
@@ -136,8 +146,7 @@ func (m *Manager) tellFormer(ctx context.Context) error {
 // announceTo sends the announcement to one former manager, and reports whether no further attempt is necessary.
 func (m *Manager) announceTo(ctx context.Context, f formerManager) bool {
 	c, _ := m.View().Cluster()
-	n, ok := m.View().Node(f.Node)
-	if !ok || n.Spec.Role == swarmnet.RoleManager { // removed, or promoted again
+	if n, _ := m.View().Node(f.Node); n.Spec.Role == swarmnet.RoleManager || f.Addr == "" { // promoted again
 		return true
 	}
 	proof, err := successorOf(c)
@@ -156,7 +165,20 @@ func (m *Manager) announceTo(ctx context.Context, f formerManager) bool {
 	m.checkRefusal(err)
 	switch status.Code(err) {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled:
-		return n.Status.State == swarmnet.NodeReady // done if its agent already follows this cluster
+		return m.follows(f)
+	case codes.PermissionDenied, codes.Unauthenticated:
+		m.log.Error("a former manager refuses to step down: tell its node this manager, or stop its daemon",
+			"addr", f.Addr, "error", err)
 	}
 	return true
+}
+
+// follows reports whether the node of a former manager, or another one at its address, has a session with this cluster.
+func (m *Manager) follows(f formerManager) bool {
+	for n := range m.View().Nodes() {
+		if n.Status.State == swarmnet.NodeReady && (n.ID == f.Node || n.Description.APIAddr == f.Addr) {
+			return true
+		}
+	}
+	return false
 }

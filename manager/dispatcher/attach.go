@@ -35,6 +35,9 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 		return nil, err
 	}
 	a.Network = n.ID
+	if why := awaitsReports(s.cfg.Backend.View(), swarmnet.TaskID(req.GetSandbox()), n); why != "" {
+		return nil, status.Error(codes.FailedPrecondition, why)
+	}
 	if err := checkAttachments(s.cfg.Backend.View(), swarmnet.TaskID(req.GetSandbox()), a); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -57,6 +60,17 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 	return nil, status.Error(codes.Aborted, "the sandbox was detached meanwhile: try again")
 }
 
+// awaitsReports returns the reason why a sandbox cannot get an endpoint on a network yet, unless it has one.
+func awaitsReports(v *state.State, id swarmnet.TaskID, n swarmnet.Network) string {
+	for e := range v.EndpointsByTask(id) {
+		if e.Network == n.ID {
+			return ""
+		}
+	}
+	why, _ := v.AwaitsReports(n, time.Now())
+	return why
+}
+
 // checkAttachments returns an error if an attachment would take a task or sandbox above its limits.
 func checkAttachments(v *state.State, id swarmnet.TaskID, a swarmnet.NetworkAttachment) error {
 	t, _ := v.Task(id)
@@ -66,9 +80,9 @@ func checkAttachments(v *state.State, id swarmnet.TaskID, a swarmnet.NetworkAtta
 	return limits.Attachments(append(all, a)...).CheckUpdate(before)
 }
 
-// allocated finds a network. If the network has no subnet yet, allocated waits for it, because users attach to a new
-// network at once. If it still has none after allocateTimeout, allocated returns the network as it is. The state then
-// rejects the attachment with the reason.
+// allocated finds a network. If it has no subnet yet or awaits reports, allocated waits, because users attach to a new
+// network at once. After allocateTimeout, it returns the network as it is. The attachment is then refused with the
+// reason.
 func (s *Server) allocated(ctx context.Context, ref string) (swarmnet.Network, error) {
 	timeout := time.NewTimer(allocateTimeout)
 	defer timeout.Stop()
@@ -78,7 +92,7 @@ func (s *Server) allocated(ctx context.Context, ref string) (swarmnet.Network, e
 		if r != nil {
 			return n, controlapi.Rejection(state.Result{Err: r})
 		}
-		if n.Allocated() {
+		if why, _ := s.cfg.Backend.View().AwaitsReports(n, time.Now()); n.Allocated() && why == "" {
 			return n, nil
 		}
 		select {

@@ -243,6 +243,12 @@ type (
 // Attachments are endpoints of sandboxes that a user runs on a node. The state stores such a sandbox as a task without
 // a service.
 type (
+	// ReportUse takes a node's report, once after each recovery. Its sandboxes get their endpoints again, and the other
+	// addresses rest.
+	ReportUse struct {
+		Node swarmnet.NodeID
+		Use  swarmnet.AddressUse
+	}
 	// CreateAttachment adds an endpoint for a sandbox on an attachable network, and chooses its addresses at once. The
 	// result contains the endpoint's id. If the endpoint already exists, it does not change. Service is the name or id
 	// of an external service, or empty. The sandbox joins that service if it is on the network.

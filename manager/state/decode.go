@@ -215,6 +215,9 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 		return GiveUpTask{swarmnet.TaskID(c.GiveUpTask.GetTask()), d.time(c.GiveUpTask.GetSince())}
 	case *pb.Command_RemoveTask:
 		return RemoveTask{swarmnet.TaskID(c.RemoveTask)}
+	case *pb.Command_ReportUse:
+		use := got[swarmnet.AddressUse](d)(wire.AddressUseFromProto(c.ReportUse.GetUse()))
+		return ReportUse{swarmnet.NodeID(c.ReportUse.GetNode()), use}
 	case *pb.Command_CreateAttachment:
 		u := c.CreateAttachment
 		return CreateAttachment{swarmnet.TaskID(u.GetSandbox()), u.GetName(), swarmnet.NodeID(u.GetNode()),

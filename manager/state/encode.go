@@ -216,6 +216,9 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_SetTaskMessage{SetTaskMessage: &pb.SetTaskMessage{Task: string(c.Task), Message: c.Message}}
 	case RemoveTask:
 		m.Command = &pb.Command_RemoveTask{RemoveTask: string(c.ID)}
+	case ReportUse:
+		use := wire.AddressUseToProto(c.Use)
+		m.Command = &pb.Command_ReportUse{ReportUse: &pb.ReportUse{Node: string(c.Node), Use: use}}
 	case CreateAttachment:
 		m.Command = &pb.Command_CreateAttachment{CreateAttachment: &pb.CreateAttachment{
 			Sandbox: string(c.Sandbox), Name: c.Name, Node: string(c.Node), Attachment: wire.NetworkAttachmentToProto(c.Attachment),

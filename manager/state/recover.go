@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -12,6 +13,10 @@ type RecoverConfig struct {
 	At time.Time
 	// Node is the only manager. It is created if the state does not have it.
 	Node swarmnet.Node
+	// Level is the feature level that this manager allows. The cluster rises to it at once.
+	Level uint32
+	// Trial, if not nil, is a new cluster. The state gets its id and keys, and loses all other nodes.
+	Trial *swarmnet.Cluster
 }
 
 // Successor is the initial state for a new group of managers.
@@ -30,12 +35,13 @@ const revisionGap = 1 << 32
 // state, provided that the clocks are right. Agents follow the cluster with the highest epoch, and managers with a
 // lower epoch give up.
 func (s *State) Recover(a RecoverConfig) (Successor, error) {
-	c, ok := s.Cluster()
-	if !ok {
+	if _, ok := s.Cluster(); !ok {
 		return Successor{}, errors.New("the state holds no cluster")
 	}
 	x := begin(s, Meta{At: a.At, Actor: "recovery"})
 	x.s.revision += revisionGap
+	x.do(RaiseLevel{Level: a.Level})
+	c := x.s.cluster.v
 	c.Epoch = max(c.Epoch+1, uint64(max(a.At.UnixMilli(), 0)))
 	put(x, c)
 	var out Successor
@@ -57,8 +63,60 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 	x.s.nextRaftID++
 	n.Spec.Role, n.Role, n.RaftID = swarmnet.RoleManager, swarmnet.RoleManager, out.RaftID
 	put(x, n)
+	switch {
+	case a.Trial != nil:
+		x.separate(*a.Trial, n.ID)
+		out.Former = nil
+	case x.s.Level() >= swarmnet.SlotLevel:
+		x.awaitNodes(s, out.Former)
+	}
 	out.State = x.commit()
 	return out, nil
+}
+
+// awaitNodes gives the nodes of the copy time to find the new manager, and asks each for its addresses.
+func (x *tx) awaitNodes(copied *State, former []swarmnet.Node) {
+	r := swarmnet.Recovery{Revision: x.s.revision, Due: x.m.At.Add(swarmnet.MassLossWait)}
+	for was := range copied.Nodes() {
+		r.Nodes = append(r.Nodes, was.ID)
+		if n, _ := x.s.Node(was.ID); expected(n) {
+			n.Status = swarmnet.NodeStatus{
+				State: swarmnet.NodeDisconnected, Since: x.m.At, Awaited: r.Due,
+				Message: "awaited after the recovery of the cluster",
+			}
+			put(x, n)
+		}
+	}
+	for n := range copied.Networks() {
+		r.Networks = append(r.Networks, n.ID)
+	}
+	for _, n := range former {
+		r.Former = append(r.Former, swarmnet.FormerManager{Node: n.ID, Addr: n.Description.APIAddr})
+	}
+	for _, f := range copied.recovery().Former { // those that an earlier recovery may not have reached
+		n, _ := copied.Node(f.Node)
+		if n.Status.State != swarmnet.NodeReady && n.Spec.Role != swarmnet.RoleManager {
+			r.Former = append(r.Former, f)
+		}
+	}
+	c := x.s.cluster.v
+	c.Recovery = &r
+	put(x, c)
+}
+
+// separate gives the cluster the id and keys of fresh, and removes all nodes but self. So it sends nothing to the nodes
+// of the original cluster, and they refuse its certificates.
+func (x *tx) separate(fresh swarmnet.Cluster, self swarmnet.NodeID) {
+	for _, n := range slices.Collect(x.s.Nodes()) {
+		if n.ID != self {
+			x.do(RemoveNode{ID: n.ID, Force: true})
+		}
+	}
+	c := x.s.cluster.v
+	remove[swarmnet.Cluster](x, c.ID)
+	c.ID, c.CA, c.Tokens, c.GossipKeys = fresh.ID, fresh.CA, fresh.Tokens, fresh.GossipKeys
+	c.LimitedTokens, c.Recovery = nil, nil
+	put(x, c)
 }
 
 // LastChange returns the time of the last change to any object.

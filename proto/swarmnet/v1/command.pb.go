@@ -12,6 +12,7 @@ package swarmnetv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -150,6 +151,7 @@ type Command struct {
 	//	*Command_GiveUpTask
 	//	*Command_CreateAttachment
 	//	*Command_RemoveAttachment
+	//	*Command_ReportUse
 	//	*Command_DrainAttachment
 	//	*Command_CreateAdminCert
 	//	*Command_RevokeAdminCerts
@@ -639,6 +641,15 @@ func (x *Command) GetRemoveAttachment() *RemoveAttachment {
 	return nil
 }
 
+func (x *Command) GetReportUse() *ReportUse {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ReportUse); ok {
+			return x.ReportUse
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetDrainAttachment() *DrainAttachment {
 	if x != nil {
 		if x, ok := x.Command.(*Command_DrainAttachment); ok {
@@ -898,6 +909,10 @@ type Command_RemoveAttachment struct {
 	RemoveAttachment *RemoveAttachment `protobuf:"bytes,61,opt,name=remove_attachment,json=removeAttachment,proto3,oneof"`
 }
 
+type Command_ReportUse struct {
+	ReportUse *ReportUse `protobuf:"bytes,65,opt,name=report_use,json=reportUse,proto3,oneof"`
+}
+
 type Command_DrainAttachment struct {
 	DrainAttachment *DrainAttachment `protobuf:"bytes,62,opt,name=drain_attachment,json=drainAttachment,proto3,oneof"`
 }
@@ -1020,6 +1035,8 @@ func (*Command_GiveUpTask) isCommand_Command() {}
 func (*Command_CreateAttachment) isCommand_Command() {}
 
 func (*Command_RemoveAttachment) isCommand_Command() {}
+
+func (*Command_ReportUse) isCommand_Command() {}
 
 func (*Command_DrainAttachment) isCommand_Command() {}
 
@@ -2740,6 +2757,131 @@ func (x *SetTaskMessage) GetMessage() string {
 	return ""
 }
 
+type ReportUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Use           *AddressUse            `protobuf:"bytes,2,opt,name=use,proto3" json:"use,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUse) Reset() {
+	*x = ReportUse{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUse) ProtoMessage() {}
+
+func (x *ReportUse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
+func (*ReportUse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ReportUse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ReportUse) GetUse() *AddressUse {
+	if x != nil {
+		return x.Use
+	}
+	return nil
+}
+
+// AddressUse is a node's report after a recovery. It comes from the node's last assignments.
+type AddressUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Standalone tasks of the node.
+	Sandboxes []*Task `protobuf:"bytes,1,rep,name=sandboxes,proto3" json:"sandboxes,omitempty"`
+	// Endpoints of the node's tasks and sandboxes.
+	Endpoints []*Endpoint `protobuf:"bytes,2,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
+	// Each network that the node knows, with the addresses that other nodes use on it.
+	Networks []*NetworkAttachment `protobuf:"bytes,3,rep,name=networks,proto3" json:"networks,omitempty"`
+	// Longest time that a task of the node may need to stop.
+	Grace         *durationpb.Duration `protobuf:"bytes,4,opt,name=grace,proto3" json:"grace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddressUse) Reset() {
+	*x = AddressUse{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddressUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddressUse) ProtoMessage() {}
+
+func (x *AddressUse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
+func (*AddressUse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *AddressUse) GetSandboxes() []*Task {
+	if x != nil {
+		return x.Sandboxes
+	}
+	return nil
+}
+
+func (x *AddressUse) GetEndpoints() []*Endpoint {
+	if x != nil {
+		return x.Endpoints
+	}
+	return nil
+}
+
+func (x *AddressUse) GetNetworks() []*NetworkAttachment {
+	if x != nil {
+		return x.Networks
+	}
+	return nil
+}
+
+func (x *AddressUse) GetGrace() *durationpb.Duration {
+	if x != nil {
+		return x.Grace
+	}
+	return nil
+}
+
 type CreateAttachment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the sandbox and of its task.
@@ -2759,7 +2901,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2913,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2926,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -2849,7 +2991,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2861,7 +3003,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2874,7 +3016,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -2909,7 +3051,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3063,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3076,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -2967,7 +3109,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2979,7 +3121,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2992,7 +3134,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -3032,7 +3174,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3186,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3199,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -3126,7 +3268,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3280,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3293,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -3361,7 +3503,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3515,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3528,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -3432,7 +3574,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3444,7 +3586,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3457,7 +3599,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -3500,7 +3642,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3654,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3667,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -3561,7 +3703,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3573,7 +3715,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3586,7 +3728,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -3607,12 +3749,12 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb2\x01\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb2\x01\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\x94\x1b\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xd3\x1b\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -3674,7 +3816,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\fgive_up_task\x189 \x01(\v2\x17.swarmnet.v1.GiveUpTaskB\x04\x90\xb5\x18\x04H\x00R\n" +
 	"giveUpTask\x12L\n" +
 	"\x11create_attachment\x18< \x01(\v2\x1d.swarmnet.v1.CreateAttachmentH\x00R\x10createAttachment\x12L\n" +
-	"\x11remove_attachment\x18= \x01(\v2\x1d.swarmnet.v1.RemoveAttachmentH\x00R\x10removeAttachment\x12I\n" +
+	"\x11remove_attachment\x18= \x01(\v2\x1d.swarmnet.v1.RemoveAttachmentH\x00R\x10removeAttachment\x12=\n" +
+	"\n" +
+	"report_use\x18A \x01(\v2\x16.swarmnet.v1.ReportUseB\x04\x90\xb5\x18\x04H\x00R\treportUse\x12I\n" +
 	"\x10drain_attachment\x18> \x01(\v2\x1c.swarmnet.v1.DrainAttachmentH\x00R\x0fdrainAttachment\x12J\n" +
 	"\x11create_admin_cert\x18n \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\x0fcreateAdminCert\x124\n" +
 	"\x12revoke_admin_certs\x18o \x01(\tB\x04\x90\xb5\x18\x03H\x00R\x10revokeAdminCerts\x12:\n" +
@@ -3794,7 +3938,16 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\">\n" +
 	"\x0eSetTaskMessage\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xf2\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"J\n" +
+	"\tReportUse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
+	"\x03use\x18\x02 \x01(\v2\x17.swarmnet.v1.AddressUseR\x03use\"\xdf\x01\n" +
+	"\n" +
+	"AddressUse\x12/\n" +
+	"\tsandboxes\x18\x01 \x03(\v2\x11.swarmnet.v1.TaskR\tsandboxes\x123\n" +
+	"\tendpoints\x18\x02 \x03(\v2\x15.swarmnet.v1.EndpointR\tendpoints\x12:\n" +
+	"\bnetworks\x18\x03 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\bnetworks\x12/\n" +
+	"\x05grace\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05grace\"\xf2\x01\n" +
 	"\x10CreateAttachment\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3872,7 +4025,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -3906,58 +4059,61 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*SetDesired)(nil),            // 29: swarmnet.v1.SetDesired
 	(*UpdateTaskStatus)(nil),      // 30: swarmnet.v1.UpdateTaskStatus
 	(*SetTaskMessage)(nil),        // 31: swarmnet.v1.SetTaskMessage
-	(*CreateAttachment)(nil),      // 32: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 33: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 34: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 35: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 36: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 37: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 38: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 39: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 40: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 41: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 42: google.protobuf.Timestamp
-	(*Origin)(nil),                // 43: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 44: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 45: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 46: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 47: swarmnet.v1.Node
-	(*Network)(nil),               // 48: swarmnet.v1.Network
-	(*Service)(nil),               // 49: swarmnet.v1.Service
-	(*Task)(nil),                  // 50: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 51: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 52: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 53: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 54: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 55: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 56: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 57: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 58: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 59: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 60: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 61: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 62: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 63: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 64: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 65: swarmnet.v1.UpdateStatus
-	(*Endpoint)(nil),              // 66: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 67: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 68: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 69: swarmnet.v1.NetworkAttachment
-	(*Slot)(nil),                  // 70: swarmnet.v1.Slot
+	(*ReportUse)(nil),             // 32: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 33: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 34: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 35: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 36: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 37: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 38: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 39: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 40: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 41: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 42: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 43: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
+	(*Origin)(nil),                // 45: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 46: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 47: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 48: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 49: swarmnet.v1.Node
+	(*Network)(nil),               // 50: swarmnet.v1.Network
+	(*Service)(nil),               // 51: swarmnet.v1.Service
+	(*Task)(nil),                  // 52: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 53: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 54: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 55: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 56: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 57: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 58: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 59: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 60: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 61: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 62: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 63: swarmnet.v1.Subnet
+	(*ServiceSpec)(nil),           // 64: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 65: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 66: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 67: swarmnet.v1.UpdateStatus
+	(*Endpoint)(nil),              // 68: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 69: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 70: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 71: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 72: google.protobuf.Duration
+	(*Slot)(nil),                  // 73: swarmnet.v1.Slot
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	42, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	44, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	43, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	44, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	45, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	45, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	46, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	47, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	46, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	48, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,  // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,  // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	47, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	49, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,  // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,  // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,  // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -3970,70 +4126,76 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18, // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14, // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16, // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	48, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	50, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19, // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	49, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	51, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	20, // 26: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
 	21, // 27: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
 	22, // 28: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
 	23, // 29: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
 	24, // 30: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
 	25, // 31: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	50, // 32: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	52, // 32: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
 	27, // 33: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
 	28, // 34: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
 	29, // 35: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
 	30, // 36: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
 	31, // 37: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
 	26, // 38: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	32, // 39: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	33, // 40: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	34, // 41: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	51, // 42: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,  // 43: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	45, // 44: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	52, // 45: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	47, // 46: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	53, // 47: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	54, // 48: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	55, // 49: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	55, // 50: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	56, // 51: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	52, // 52: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	57, // 53: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	58, // 54: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	59, // 55: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	42, // 56: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	60, // 57: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	61, // 58: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	62, // 59: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	63, // 60: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	64, // 61: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	65, // 62: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	42, // 63: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	66, // 64: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	67, // 65: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	68, // 66: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	69, // 67: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	36, // 68: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	38, // 69: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	44, // 70: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	47, // 71: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	48, // 72: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	49, // 73: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	50, // 74: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	66, // 75: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	39, // 76: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	40, // 77: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	41, // 78: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	51, // 79: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	70, // 80: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	35, // 81: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	82, // [82:82] is the sub-list for method output_type
-	82, // [82:82] is the sub-list for method input_type
-	82, // [82:82] is the sub-list for extension type_name
-	82, // [82:82] is the sub-list for extension extendee
-	0,  // [0:82] is the sub-list for field type_name
+	34, // 39: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	35, // 40: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	32, // 41: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	36, // 42: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	53, // 43: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,  // 44: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	47, // 45: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	54, // 46: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	49, // 47: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	55, // 48: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	56, // 49: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	57, // 50: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	57, // 51: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	58, // 52: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	54, // 53: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	59, // 54: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	60, // 55: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	61, // 56: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	44, // 57: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	62, // 58: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	63, // 59: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	64, // 60: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	65, // 61: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	66, // 62: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	67, // 63: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	44, // 64: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	68, // 65: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	69, // 66: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	70, // 67: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	33, // 68: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	52, // 69: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	68, // 70: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	71, // 71: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	72, // 72: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	71, // 73: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	38, // 74: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	40, // 75: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	46, // 76: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	49, // 77: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	50, // 78: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	51, // 79: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	52, // 80: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	68, // 81: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	41, // 82: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	42, // 83: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	43, // 84: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	53, // 85: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	73, // 86: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	37, // 87: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	88, // [88:88] is the sub-list for method output_type
+	88, // [88:88] is the sub-list for method input_type
+	88, // [88:88] is the sub-list for extension type_name
+	88, // [88:88] is the sub-list for extension extendee
+	0,  // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -4095,6 +4257,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_GiveUpTask)(nil),
 		(*Command_CreateAttachment)(nil),
 		(*Command_RemoveAttachment)(nil),
+		(*Command_ReportUse)(nil),
 		(*Command_DrainAttachment)(nil),
 		(*Command_CreateAdminCert)(nil),
 		(*Command_RevokeAdminCerts)(nil),
@@ -4102,7 +4265,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[37].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[39].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -4122,7 +4285,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

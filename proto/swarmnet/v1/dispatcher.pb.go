@@ -25,6 +25,95 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ReportUseRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Use           *AddressUse            `protobuf:"bytes,1,opt,name=use,proto3" json:"use,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUseRequest) Reset() {
+	*x = ReportUseRequest{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUseRequest) ProtoMessage() {}
+
+func (x *ReportUseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUseRequest.ProtoReflect.Descriptor instead.
+func (*ReportUseRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ReportUseRequest) GetUse() *AddressUse {
+	if x != nil {
+		return x.Use
+	}
+	return nil
+}
+
+type ReportUseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The managers lack the report of this node.
+	Wanted        bool `protobuf:"varint,1,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUseResponse) Reset() {
+	*x = ReportUseResponse{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUseResponse) ProtoMessage() {}
+
+func (x *ReportUseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUseResponse.ProtoReflect.Descriptor instead.
+func (*ReportUseResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReportUseResponse) GetWanted() bool {
+	if x != nil {
+		return x.Wanted
+	}
+	return false
+}
+
 type AttachRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the sandbox.
@@ -45,7 +134,7 @@ type AttachRequest struct {
 
 func (x *AttachRequest) Reset() {
 	*x = AttachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -57,7 +146,7 @@ func (x *AttachRequest) String() string {
 func (*AttachRequest) ProtoMessage() {}
 
 func (x *AttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -70,7 +159,7 @@ func (x *AttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachRequest.ProtoReflect.Descriptor instead.
 func (*AttachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{0}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AttachRequest) GetSandbox() string {
@@ -125,7 +214,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -137,7 +226,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -150,7 +239,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DrainRequest) GetSandbox() string {
@@ -170,7 +259,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -182,7 +271,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -195,7 +284,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DrainResponse) GetSilent() []string {
@@ -217,7 +306,7 @@ type AttachResponse struct {
 
 func (x *AttachResponse) Reset() {
 	*x = AttachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +318,7 @@ func (x *AttachResponse) String() string {
 func (*AttachResponse) ProtoMessage() {}
 
 func (x *AttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +331,7 @@ func (x *AttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachResponse.ProtoReflect.Descriptor instead.
 func (*AttachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AttachResponse) GetNetwork() *Network {
@@ -278,7 +367,7 @@ type DetachRequest struct {
 
 func (x *DetachRequest) Reset() {
 	*x = DetachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -290,7 +379,7 @@ func (x *DetachRequest) String() string {
 func (*DetachRequest) ProtoMessage() {}
 
 func (x *DetachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -303,7 +392,7 @@ func (x *DetachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachRequest.ProtoReflect.Descriptor instead.
 func (*DetachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DetachRequest) GetSandbox() string {
@@ -330,7 +419,7 @@ type DetachResponse struct {
 
 func (x *DetachResponse) Reset() {
 	*x = DetachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +431,7 @@ func (x *DetachResponse) String() string {
 func (*DetachResponse) ProtoMessage() {}
 
 func (x *DetachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +444,7 @@ func (x *DetachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachResponse.ProtoReflect.Descriptor instead.
 func (*DetachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DetachResponse) GetRevision() uint64 {
@@ -384,7 +473,7 @@ type AgentMessage struct {
 
 func (x *AgentMessage) Reset() {
 	*x = AgentMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +485,7 @@ func (x *AgentMessage) String() string {
 func (*AgentMessage) ProtoMessage() {}
 
 func (x *AgentMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +498,7 @@ func (x *AgentMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentMessage.ProtoReflect.Descriptor instead.
 func (*AgentMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AgentMessage) GetMessage() isAgentMessage_Message {
@@ -546,7 +635,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -558,7 +647,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -571,7 +660,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Hello) GetDescription() *NodeDescription {
@@ -603,7 +692,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -615,7 +704,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -628,7 +717,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
 }
 
 type TaskStatuses struct {
@@ -640,7 +729,7 @@ type TaskStatuses struct {
 
 func (x *TaskStatuses) Reset() {
 	*x = TaskStatuses{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +741,7 @@ func (x *TaskStatuses) String() string {
 func (*TaskStatuses) ProtoMessage() {}
 
 func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +754,7 @@ func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatuses.ProtoReflect.Descriptor instead.
 func (*TaskStatuses) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TaskStatuses) GetUpdates() []*TaskStatusUpdate {
@@ -686,7 +775,7 @@ type TaskStatusUpdate struct {
 
 func (x *TaskStatusUpdate) Reset() {
 	*x = TaskStatusUpdate{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +787,7 @@ func (x *TaskStatusUpdate) String() string {
 func (*TaskStatusUpdate) ProtoMessage() {}
 
 func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +800,7 @@ func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatusUpdate.ProtoReflect.Descriptor instead.
 func (*TaskStatusUpdate) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TaskStatusUpdate) GetTask() string {
@@ -736,7 +825,7 @@ type Resync struct {
 
 func (x *Resync) Reset() {
 	*x = Resync{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +837,7 @@ func (x *Resync) String() string {
 func (*Resync) ProtoMessage() {}
 
 func (x *Resync) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +850,7 @@ func (x *Resync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resync.ProtoReflect.Descriptor instead.
 func (*Resync) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
 }
 
 // DegradedPorts reports the parts of the desired state that the node cannot apply.
@@ -777,7 +866,7 @@ type DegradedPorts struct {
 
 func (x *DegradedPorts) Reset() {
 	*x = DegradedPorts{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +878,7 @@ func (x *DegradedPorts) String() string {
 func (*DegradedPorts) ProtoMessage() {}
 
 func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +891,7 @@ func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedPorts.ProtoReflect.Descriptor instead.
 func (*DegradedPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DegradedPorts) GetPorts() []*DegradedPort {
@@ -829,7 +918,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +930,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +943,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Applied) GetRevision() uint64 {
@@ -881,7 +970,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +982,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +995,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ManagerMessage) GetMessage() isManagerMessage_Message {
@@ -1019,7 +1108,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1120,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1133,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Question) GetId() uint64 {
@@ -1157,7 +1246,7 @@ type DriftQuestion struct {
 
 func (x *DriftQuestion) Reset() {
 	*x = DriftQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1258,7 @@ func (x *DriftQuestion) String() string {
 func (*DriftQuestion) ProtoMessage() {}
 
 func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1271,7 @@ func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftQuestion.ProtoReflect.Descriptor instead.
 func (*DriftQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DriftQuestion) GetWait() bool {
@@ -1211,7 +1300,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1312,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1325,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AskRequest) GetNode() string {
@@ -1273,7 +1362,7 @@ type LogsQuestion struct {
 
 func (x *LogsQuestion) Reset() {
 	*x = LogsQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1374,7 @@ func (x *LogsQuestion) String() string {
 func (*LogsQuestion) ProtoMessage() {}
 
 func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1387,7 @@ func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuestion.ProtoReflect.Descriptor instead.
 func (*LogsQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LogsQuestion) GetTask() string {
@@ -1353,7 +1442,7 @@ type LogsAnswer struct {
 
 func (x *LogsAnswer) Reset() {
 	*x = LogsAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1454,7 @@ func (x *LogsAnswer) String() string {
 func (*LogsAnswer) ProtoMessage() {}
 
 func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1467,7 @@ func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsAnswer.ProtoReflect.Descriptor instead.
 func (*LogsAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LogsAnswer) GetLines() []*LogChunk {
@@ -1428,7 +1517,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1529,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1542,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -1581,7 +1670,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1682,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1695,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProbeRequest) GetFrom() string {
@@ -1648,7 +1737,7 @@ type ProbeAnswer struct {
 
 func (x *ProbeAnswer) Reset() {
 	*x = ProbeAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1749,7 @@ func (x *ProbeAnswer) String() string {
 func (*ProbeAnswer) ProtoMessage() {}
 
 func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1762,7 @@ func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
 func (*ProbeAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ProbeAnswer) GetPorts() []*ProbedPort {
@@ -1705,7 +1794,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1806,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1819,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -1775,7 +1864,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +1876,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +1889,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -1836,7 +1925,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +1937,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +1950,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -1888,7 +1977,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +1989,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2002,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -1943,7 +2032,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2044,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2057,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -2049,7 +2138,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2150,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2163,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -2130,7 +2219,11 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"\xcb\x01\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"=\n" +
+	"\x10ReportUseRequest\x12)\n" +
+	"\x03use\x18\x01 \x01(\v2\x17.swarmnet.v1.AddressUseR\x03use\"+\n" +
+	"\x11ReportUseResponse\x12\x16\n" +
+	"\x06wanted\x18\x01 \x01(\bR\x06wanted\"\xcb\x01\n" +
 	"\rAttachRequest\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12>\n" +
@@ -2260,13 +2353,14 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x10removed_networks\x18\x04 \x03(\tR\x0fremovedNetworks\x12)\n" +
 	"\x10removed_services\x18\x05 \x03(\tR\x0fremovedServices\x12+\n" +
 	"\x11removed_endpoints\x18\x06 \x03(\tR\x10removedEndpoints\x12#\n" +
-	"\rremoved_tasks\x18\a \x03(\tR\fremovedTasks2\xbb\x03\n" +
+	"\rremoved_tasks\x18\a \x03(\tR\fremovedTasks2\x8f\x04\n" +
 	"\n" +
 	"Dispatcher\x12M\n" +
 	"\aSession\x12\x19.swarmnet.v1.AgentMessage\x1a\x1b.swarmnet.v1.ManagerMessage\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12I\n" +
 	"\x06Attach\x12\x1a.swarmnet.v1.AttachRequest\x1a\x1b.swarmnet.v1.AttachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12F\n" +
 	"\x05Drain\x12\x19.swarmnet.v1.DrainRequest\x1a\x1a.swarmnet.v1.DrainResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12I\n" +
-	"\x06Detach\x12\x1a.swarmnet.v1.DetachRequest\x1a\x1b.swarmnet.v1.DetachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12D\n" +
+	"\x06Detach\x12\x1a.swarmnet.v1.DetachRequest\x1a\x1b.swarmnet.v1.DetachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12R\n" +
+	"\tReportUse\x12\x1d.swarmnet.v1.ReportUseRequest\x1a\x1e.swarmnet.v1.ReportUseResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12D\n" +
 	"\x05Probe\x12\x19.swarmnet.v1.ProbeRequest\x1a\x18.swarmnet.v1.ProbeAnswer\"\x06\x8a\xb5\x18\x02\x02\x03\x12:\n" +
 	"\x03Ask\x12\x17.swarmnet.v1.AskRequest\x1a\x13.swarmnet.v1.Answer\"\x05\x8a\xb5\x18\x01\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
@@ -2282,120 +2376,126 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
-	(*AttachRequest)(nil),         // 0: swarmnet.v1.AttachRequest
-	(*DrainRequest)(nil),          // 1: swarmnet.v1.DrainRequest
-	(*DrainResponse)(nil),         // 2: swarmnet.v1.DrainResponse
-	(*AttachResponse)(nil),        // 3: swarmnet.v1.AttachResponse
-	(*DetachRequest)(nil),         // 4: swarmnet.v1.DetachRequest
-	(*DetachResponse)(nil),        // 5: swarmnet.v1.DetachResponse
-	(*AgentMessage)(nil),          // 6: swarmnet.v1.AgentMessage
-	(*Hello)(nil),                 // 7: swarmnet.v1.Hello
-	(*Heartbeat)(nil),             // 8: swarmnet.v1.Heartbeat
-	(*TaskStatuses)(nil),          // 9: swarmnet.v1.TaskStatuses
-	(*TaskStatusUpdate)(nil),      // 10: swarmnet.v1.TaskStatusUpdate
-	(*Resync)(nil),                // 11: swarmnet.v1.Resync
-	(*DegradedPorts)(nil),         // 12: swarmnet.v1.DegradedPorts
-	(*Applied)(nil),               // 13: swarmnet.v1.Applied
-	(*ManagerMessage)(nil),        // 14: swarmnet.v1.ManagerMessage
-	(*Question)(nil),              // 15: swarmnet.v1.Question
-	(*DriftQuestion)(nil),         // 16: swarmnet.v1.DriftQuestion
-	(*AskRequest)(nil),            // 17: swarmnet.v1.AskRequest
-	(*LogsQuestion)(nil),          // 18: swarmnet.v1.LogsQuestion
-	(*LogsAnswer)(nil),            // 19: swarmnet.v1.LogsAnswer
-	(*Answer)(nil),                // 20: swarmnet.v1.Answer
-	(*ProbeRequest)(nil),          // 21: swarmnet.v1.ProbeRequest
-	(*ProbeAnswer)(nil),           // 22: swarmnet.v1.ProbeAnswer
-	(*ProbedPort)(nil),            // 23: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 24: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 25: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 26: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 27: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 28: swarmnet.v1.AssignmentDelta
-	(*NetworkAttachment)(nil),     // 29: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 30: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 31: swarmnet.v1.Endpoint
-	(*NodeDescription)(nil),       // 32: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 33: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 34: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 35: swarmnet.v1.PartFailure
-	(*TraceRequest)(nil),          // 36: swarmnet.v1.TraceRequest
-	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 38: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 39: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 40: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 41: swarmnet.v1.NodeDrift
-	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
-	(*ClusterView)(nil),           // 43: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 44: swarmnet.v1.Node
-	(*Service)(nil),               // 45: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 46: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 47: swarmnet.v1.Task
+	(*ReportUseRequest)(nil),      // 0: swarmnet.v1.ReportUseRequest
+	(*ReportUseResponse)(nil),     // 1: swarmnet.v1.ReportUseResponse
+	(*AttachRequest)(nil),         // 2: swarmnet.v1.AttachRequest
+	(*DrainRequest)(nil),          // 3: swarmnet.v1.DrainRequest
+	(*DrainResponse)(nil),         // 4: swarmnet.v1.DrainResponse
+	(*AttachResponse)(nil),        // 5: swarmnet.v1.AttachResponse
+	(*DetachRequest)(nil),         // 6: swarmnet.v1.DetachRequest
+	(*DetachResponse)(nil),        // 7: swarmnet.v1.DetachResponse
+	(*AgentMessage)(nil),          // 8: swarmnet.v1.AgentMessage
+	(*Hello)(nil),                 // 9: swarmnet.v1.Hello
+	(*Heartbeat)(nil),             // 10: swarmnet.v1.Heartbeat
+	(*TaskStatuses)(nil),          // 11: swarmnet.v1.TaskStatuses
+	(*TaskStatusUpdate)(nil),      // 12: swarmnet.v1.TaskStatusUpdate
+	(*Resync)(nil),                // 13: swarmnet.v1.Resync
+	(*DegradedPorts)(nil),         // 14: swarmnet.v1.DegradedPorts
+	(*Applied)(nil),               // 15: swarmnet.v1.Applied
+	(*ManagerMessage)(nil),        // 16: swarmnet.v1.ManagerMessage
+	(*Question)(nil),              // 17: swarmnet.v1.Question
+	(*DriftQuestion)(nil),         // 18: swarmnet.v1.DriftQuestion
+	(*AskRequest)(nil),            // 19: swarmnet.v1.AskRequest
+	(*LogsQuestion)(nil),          // 20: swarmnet.v1.LogsQuestion
+	(*LogsAnswer)(nil),            // 21: swarmnet.v1.LogsAnswer
+	(*Answer)(nil),                // 22: swarmnet.v1.Answer
+	(*ProbeRequest)(nil),          // 23: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 24: swarmnet.v1.ProbeAnswer
+	(*ProbedPort)(nil),            // 25: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 26: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 27: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 28: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 29: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 30: swarmnet.v1.AssignmentDelta
+	(*AddressUse)(nil),            // 31: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 32: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 33: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 34: swarmnet.v1.Endpoint
+	(*NodeDescription)(nil),       // 35: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 36: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 37: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 38: swarmnet.v1.PartFailure
+	(*TraceRequest)(nil),          // 39: swarmnet.v1.TraceRequest
+	(*timestamppb.Timestamp)(nil), // 40: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 41: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 42: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 43: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 44: swarmnet.v1.NodeDrift
+	(*durationpb.Duration)(nil),   // 45: google.protobuf.Duration
+	(*ClusterView)(nil),           // 46: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 47: swarmnet.v1.Node
+	(*Service)(nil),               // 48: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 49: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 50: swarmnet.v1.Task
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	29, // 0: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	30, // 1: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	31, // 2: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	7,  // 3: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
-	8,  // 4: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
-	9,  // 5: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
-	11, // 6: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
-	13, // 7: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
-	12, // 8: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	20, // 9: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	32, // 10: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
-	10, // 11: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	33, // 12: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	34, // 13: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	35, // 14: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	25, // 15: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	27, // 16: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	28, // 17: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	26, // 18: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
-	15, // 19: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	18, // 20: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	21, // 21: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	36, // 22: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	16, // 23: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	37, // 24: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	15, // 25: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	37, // 26: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	38, // 27: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	37, // 28: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	39, // 29: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	19, // 30: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	22, // 31: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	40, // 32: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	41, // 33: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	23, // 34: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	23, // 35: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	24, // 36: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	42, // 37: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	43, // 38: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	44, // 39: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	30, // 40: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	45, // 41: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	46, // 42: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	47, // 43: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	27, // 44: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	6,  // 45: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	0,  // 46: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	1,  // 47: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	4,  // 48: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	21, // 49: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	17, // 50: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	14, // 51: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	3,  // 52: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	2,  // 53: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	5,  // 54: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	22, // 55: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	20, // 56: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	51, // [51:57] is the sub-list for method output_type
-	45, // [45:51] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	31, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	32, // 1: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	33, // 2: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	34, // 3: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	9,  // 4: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
+	10, // 5: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
+	11, // 6: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
+	13, // 7: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
+	15, // 8: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
+	14, // 9: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
+	22, // 10: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	35, // 11: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	12, // 12: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
+	36, // 13: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	37, // 14: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	38, // 15: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	27, // 16: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	29, // 17: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	30, // 18: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	28, // 19: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	17, // 20: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
+	20, // 21: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	23, // 22: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	39, // 23: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	18, // 24: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	40, // 25: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	17, // 26: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	40, // 27: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	41, // 28: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	40, // 29: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	42, // 30: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	21, // 31: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	24, // 32: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	43, // 33: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	44, // 34: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	25, // 35: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	25, // 36: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	26, // 37: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	45, // 38: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	46, // 39: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	47, // 40: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	33, // 41: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	48, // 42: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	49, // 43: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	50, // 44: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	29, // 45: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	8,  // 46: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	2,  // 47: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	3,  // 48: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	6,  // 49: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	0,  // 50: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	23, // 51: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	19, // 52: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	16, // 53: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	5,  // 54: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	4,  // 55: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	7,  // 56: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	1,  // 57: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	24, // 58: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	22, // 59: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	53, // [53:60] is the sub-list for method output_type
+	46, // [46:53] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -2404,10 +2504,11 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		return
 	}
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_command_proto_init()
 	file_swarmnet_v1_diagnosis_proto_init()
 	file_swarmnet_v1_local_proto_init()
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_dispatcher_proto_msgTypes[6].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[8].OneofWrappers = []any{
 		(*AgentMessage_Hello)(nil),
 		(*AgentMessage_Heartbeat)(nil),
 		(*AgentMessage_TaskStatuses)(nil),
@@ -2416,21 +2517,21 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*AgentMessage_DegradedPorts)(nil),
 		(*AgentMessage_Answer)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[14].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[16].OneofWrappers = []any{
 		(*ManagerMessage_Welcome)(nil),
 		(*ManagerMessage_Complete)(nil),
 		(*ManagerMessage_Delta)(nil),
 		(*ManagerMessage_StatusesCommitted)(nil),
 		(*ManagerMessage_Question)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[15].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[17].OneofWrappers = []any{
 		(*Question_Diff)(nil),
 		(*Question_Logs)(nil),
 		(*Question_Probe)(nil),
 		(*Question_Trace)(nil),
 		(*Question_Drift)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[20].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[22].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
@@ -2444,7 +2545,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,12 +21,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Dispatcher_Session_FullMethodName = "/swarmnet.v1.Dispatcher/Session"
-	Dispatcher_Attach_FullMethodName  = "/swarmnet.v1.Dispatcher/Attach"
-	Dispatcher_Drain_FullMethodName   = "/swarmnet.v1.Dispatcher/Drain"
-	Dispatcher_Detach_FullMethodName  = "/swarmnet.v1.Dispatcher/Detach"
-	Dispatcher_Probe_FullMethodName   = "/swarmnet.v1.Dispatcher/Probe"
-	Dispatcher_Ask_FullMethodName     = "/swarmnet.v1.Dispatcher/Ask"
+	Dispatcher_Session_FullMethodName   = "/swarmnet.v1.Dispatcher/Session"
+	Dispatcher_Attach_FullMethodName    = "/swarmnet.v1.Dispatcher/Attach"
+	Dispatcher_Drain_FullMethodName     = "/swarmnet.v1.Dispatcher/Drain"
+	Dispatcher_Detach_FullMethodName    = "/swarmnet.v1.Dispatcher/Detach"
+	Dispatcher_ReportUse_FullMethodName = "/swarmnet.v1.Dispatcher/ReportUse"
+	Dispatcher_Probe_FullMethodName     = "/swarmnet.v1.Dispatcher/Probe"
+	Dispatcher_Ask_FullMethodName       = "/swarmnet.v1.Dispatcher/Ask"
 )
 
 // DispatcherClient is the client API for Dispatcher service.
@@ -49,6 +50,9 @@ type DispatcherClient interface {
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
 	// Detach removes endpoints of the calling node's sandboxes. It succeeds if there are none.
 	Detach(ctx context.Context, in *DetachRequest, opts ...grpc.CallOption) (*DetachResponse, error)
+	// ReportUse takes the addresses that the calling node knows, once after each recovery of the cluster. An agent
+	// calls it before each Session: first without a report, and again if the answer wants one.
+	ReportUse(ctx context.Context, in *ReportUseRequest, opts ...grpc.CallOption) (*ReportUseResponse, error)
 	// Probe makes another node send packets to the ports of the calling node, for `swarmnet doctor`. It returns
 	// UNAVAILABLE if the called manager does not hold the session of that other node.
 	Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeAnswer, error)
@@ -107,6 +111,16 @@ func (c *dispatcherClient) Detach(ctx context.Context, in *DetachRequest, opts .
 	return out, nil
 }
 
+func (c *dispatcherClient) ReportUse(ctx context.Context, in *ReportUseRequest, opts ...grpc.CallOption) (*ReportUseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportUseResponse)
+	err := c.cc.Invoke(ctx, Dispatcher_ReportUse_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *dispatcherClient) Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeAnswer, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ProbeAnswer)
@@ -147,6 +161,9 @@ type DispatcherServer interface {
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
 	// Detach removes endpoints of the calling node's sandboxes. It succeeds if there are none.
 	Detach(context.Context, *DetachRequest) (*DetachResponse, error)
+	// ReportUse takes the addresses that the calling node knows, once after each recovery of the cluster. An agent
+	// calls it before each Session: first without a report, and again if the answer wants one.
+	ReportUse(context.Context, *ReportUseRequest) (*ReportUseResponse, error)
 	// Probe makes another node send packets to the ports of the calling node, for `swarmnet doctor`. It returns
 	// UNAVAILABLE if the called manager does not hold the session of that other node.
 	Probe(context.Context, *ProbeRequest) (*ProbeAnswer, error)
@@ -173,6 +190,9 @@ func (UnimplementedDispatcherServer) Drain(context.Context, *DrainRequest) (*Dra
 }
 func (UnimplementedDispatcherServer) Detach(context.Context, *DetachRequest) (*DetachResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Detach not implemented")
+}
+func (UnimplementedDispatcherServer) ReportUse(context.Context, *ReportUseRequest) (*ReportUseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportUse not implemented")
 }
 func (UnimplementedDispatcherServer) Probe(context.Context, *ProbeRequest) (*ProbeAnswer, error) {
 	return nil, status.Error(codes.Unimplemented, "method Probe not implemented")
@@ -262,6 +282,24 @@ func _Dispatcher_Detach_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Dispatcher_ReportUse_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportUseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DispatcherServer).ReportUse(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Dispatcher_ReportUse_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DispatcherServer).ReportUse(ctx, req.(*ReportUseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Dispatcher_Probe_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ProbeRequest)
 	if err := dec(in); err != nil {
@@ -316,6 +354,10 @@ var Dispatcher_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Detach",
 			Handler:    _Dispatcher_Detach_Handler,
+		},
+		{
+			MethodName: "ReportUse",
+			Handler:    _Dispatcher_ReportUse_Handler,
 		},
 		{
 			MethodName: "Probe",

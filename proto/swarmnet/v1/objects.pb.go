@@ -5814,8 +5814,10 @@ type Cluster struct {
 	UnlockKeys []string `protobuf:"bytes,31,rep,name=unlock_keys,json=unlockKeys,proto3" json:"unlock_keys,omitempty"`
 	// Admin certificates without a record are refused. They were issued below feature level 3.
 	UnlistedCertsRevoked bool `protobuf:"varint,40,opt,name=unlisted_certs_revoked,json=unlistedCertsRevoked,proto3" json:"unlisted_certs_revoked,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// Last restore or forced new cluster. Absent: there was none at feature level 4 or above.
+	Recovery      *RecoveryState `protobuf:"bytes,50,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -5946,6 +5948,150 @@ func (x *Cluster) GetUnlistedCertsRevoked() bool {
 	return false
 }
 
+func (x *Cluster) GetRecovery() *RecoveryState {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+// RecoveryState describes the last recovery of a cluster. After it, each node reports the addresses that it knows.
+type RecoveryState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Revision in which the recovery was made.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Time from which addresses are given out even if reports are missing.
+	Due *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=due,proto3" json:"due,omitempty"`
+	// Ids of the nodes that have not reported yet.
+	Nodes []string `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// Ids of the networks that were in no report yet.
+	Networks []string `protobuf:"bytes,4,rep,name=networks,proto3" json:"networks,omitempty"`
+	// Managers before the recovery. They are told of it.
+	Former        []*FormerManager `protobuf:"bytes,5,rep,name=former,proto3" json:"former,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryState) Reset() {
+	*x = RecoveryState{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryState) ProtoMessage() {}
+
+func (x *RecoveryState) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
+func (*RecoveryState) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *RecoveryState) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *RecoveryState) GetDue() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Due
+	}
+	return nil
+}
+
+func (x *RecoveryState) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *RecoveryState) GetNetworks() []string {
+	if x != nil {
+		return x.Networks
+	}
+	return nil
+}
+
+func (x *RecoveryState) GetFormer() []*FormerManager {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
+// FormerManager is a node that was a manager before a recovery.
+type FormerManager struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Node id.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// HOST:PORT of its manager.
+	Addr          string `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerManager) Reset() {
+	*x = FormerManager{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerManager) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerManager) ProtoMessage() {}
+
+func (x *FormerManager) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
+func (*FormerManager) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *FormerManager) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *FormerManager) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
 // Origin describes the call that has made a change.
 type Origin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5961,7 +6107,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6119,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6132,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Origin) GetFrom() string {
@@ -6043,7 +6189,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6055,7 +6201,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6068,7 +6214,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ClusterView) GetId() string {
@@ -6180,7 +6326,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6192,7 +6338,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6205,7 +6351,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -6300,7 +6446,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6312,7 +6458,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6325,7 +6471,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Sandbox) GetId() string {
@@ -6434,7 +6580,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6446,7 +6592,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6459,7 +6605,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -6504,7 +6650,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6662,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6675,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Claim) GetOwner() string {
@@ -6592,7 +6738,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6604,7 +6750,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6617,7 +6763,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -6663,7 +6809,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6675,7 +6821,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6688,7 +6834,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Difference) GetPart() string {
@@ -6729,7 +6875,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6741,7 +6887,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6754,7 +6900,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -7208,7 +7354,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"FormerRoot\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x14\n" +
-	"\x05cross\x18\x02 \x01(\fR\x05cross\"\xa1\x05\n" +
+	"\x05cross\x18\x02 \x01(\fR\x05cross\"\xdf\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -7225,7 +7371,17 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bautolock\x18\x1e \x01(\bB\x04\x90\xb5\x18\x03R\bautolock\x12)\n" +
 	"\vunlock_keys\x18\x1f \x03(\tB\b\x90\xb5\x18\x03ص\x18\x01R\n" +
 	"unlockKeys\x12:\n" +
-	"\x16unlisted_certs_revoked\x18( \x01(\bB\x04\x90\xb5\x18\x03R\x14unlistedCertsRevoked\"B\n" +
+	"\x16unlisted_certs_revoked\x18( \x01(\bB\x04\x90\xb5\x18\x03R\x14unlistedCertsRevoked\x12<\n" +
+	"\brecovery\x182 \x01(\v2\x1a.swarmnet.v1.RecoveryStateB\x04\x90\xb5\x18\x04R\brecovery\"\xbf\x01\n" +
+	"\rRecoveryState\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12,\n" +
+	"\x03due\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x14\n" +
+	"\x05nodes\x18\x03 \x03(\tR\x05nodes\x12\x1a\n" +
+	"\bnetworks\x18\x04 \x03(\tR\bnetworks\x122\n" +
+	"\x06former\x18\x05 \x03(\v2\x1a.swarmnet.v1.FormerManagerR\x06former\"7\n" +
+	"\rFormerManager\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04addr\x18\x02 \x01(\tR\x04addr\"B\n" +
 	"\x06Origin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x10\n" +
 	"\x03via\x18\x02 \x01(\tR\x03via\x12\x12\n" +
@@ -7432,7 +7588,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 20)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -7504,37 +7660,39 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*CertificateAuthority)(nil),  // 67: swarmnet.v1.CertificateAuthority
 	(*FormerRoot)(nil),            // 68: swarmnet.v1.FormerRoot
 	(*Cluster)(nil),               // 69: swarmnet.v1.Cluster
-	(*Origin)(nil),                // 70: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 71: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 72: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 73: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 74: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 75: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 76: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 77: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 78: swarmnet.v1.Encryption
-	nil,                           // 79: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 80: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 81: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 82: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 83: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 84: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 85: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 86: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 87: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 88: google.protobuf.Duration
+	(*RecoveryState)(nil),         // 70: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 71: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 72: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 73: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 74: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 75: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 76: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 77: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 78: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 79: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 80: swarmnet.v1.Encryption
+	nil,                           // 81: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 82: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 83: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 84: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 85: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 86: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 87: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 88: swarmnet.v1.TaskSpec.SysctlsEntry
+	(*timestamppb.Timestamp)(nil), // 89: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 90: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	87,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	87,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	79,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	89,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	89,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	81,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	20,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	51,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	87,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	87,  // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	89,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	89,  // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	21,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	22,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -7547,13 +7705,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	6,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	20,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	20,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	80,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	81,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	82,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	82,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	83,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	84,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	28,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	20,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	20,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	83,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	85,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	21,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	29,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	30,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -7565,11 +7723,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	11,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	6,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	7,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	88,  // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	90,  // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	8,   // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	9,   // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	88,  // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	84,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	90,  // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	86,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 45: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	49,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	35,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -7578,8 +7736,8 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	36,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	36,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	10,  // 52: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	87,  // 53: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	87,  // 54: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	89,  // 53: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	89,  // 54: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	21,  // 55: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	37,  // 56: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	37,  // 57: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -7590,34 +7748,34 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	42,  // 62: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	11,  // 63: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	13,  // 64: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	88,  // 65: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	88,  // 66: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	88,  // 67: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	88,  // 68: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	88,  // 69: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	90,  // 65: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	90,  // 66: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	90,  // 67: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	90,  // 68: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	90,  // 69: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
 	15,  // 70: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	85,  // 71: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	87,  // 71: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	45,  // 72: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	46,  // 73: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	43,  // 74: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	47,  // 75: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	44,  // 76: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	88,  // 77: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	90,  // 77: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	53,  // 78: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	54,  // 79: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	86,  // 80: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	88,  // 80: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	55,  // 81: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	56,  // 82: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	48,  // 83: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
 	50,  // 84: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
 	16,  // 85: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	88,  // 86: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	90,  // 86: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
 	52,  // 87: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
 	51,  // 88: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
 	17,  // 89: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	57,  // 90: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	11,  // 91: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	87,  // 92: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	89,  // 92: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	14,  // 93: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	21,  // 94: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
 	49,  // 95: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
@@ -7625,59 +7783,62 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	34,  // 97: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	12,  // 98: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	58,  // 99: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	87,  // 100: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	87,  // 101: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	89,  // 100: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	89,  // 101: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	35,  // 102: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
 	21,  // 103: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
 	61,  // 104: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
 	20,  // 105: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
 	20,  // 106: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	62,  // 107: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	88,  // 108: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	88,  // 109: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	88,  // 110: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	88,  // 111: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	78,  // 112: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	90,  // 108: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	90,  // 109: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	90,  // 110: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	90,  // 111: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	80,  // 112: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 113: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
 	0,   // 114: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	87,  // 115: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	87,  // 116: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	89,  // 115: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	89,  // 116: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
 	68,  // 117: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
 	21,  // 118: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
 	63,  // 119: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
 	64,  // 120: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
 	66,  // 121: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	87,  // 122: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	89,  // 122: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
 	65,  // 123: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
 	67,  // 124: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	66,  // 125: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	88,  // 126: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	31,  // 127: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	78,  // 128: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	20,  // 129: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	49,  // 130: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	18,  // 131: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	35,  // 132: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	34,  // 133: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	21,  // 134: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	72,  // 135: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	32,  // 136: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	34,  // 137: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	19,  // 138: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	58,  // 139: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	87,  // 140: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	87,  // 141: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	74,  // 142: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	75,  // 143: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	34,  // 144: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	77,  // 145: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	26,  // 146: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	88,  // 147: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	148, // [148:148] is the sub-list for method output_type
-	148, // [148:148] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	70,  // 125: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	89,  // 126: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	71,  // 127: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	66,  // 128: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	90,  // 129: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	31,  // 130: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	80,  // 131: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	20,  // 132: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	49,  // 133: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	18,  // 134: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	35,  // 135: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	34,  // 136: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	21,  // 137: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	74,  // 138: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	32,  // 139: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	34,  // 140: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	19,  // 141: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	58,  // 142: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	89,  // 143: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	89,  // 144: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	76,  // 145: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	77,  // 146: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	34,  // 147: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	79,  // 148: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	26,  // 149: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	90,  // 150: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	151, // [151:151] is the sub-list for method output_type
+	151, // [151:151] is the sub-list for method input_type
+	151, // [151:151] is the sub-list for extension type_name
+	151, // [151:151] is the sub-list for extension extendee
+	0,   // [0:151] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -7696,7 +7857,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      20,
-			NumMessages:   67,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -96,7 +96,13 @@ type RecoveryResponse struct {
 	// Directory with the manager's previous log. Empty after Restore.
 	FormerLog string `protobuf:"bytes,8,opt,name=former_log,json=formerLog,proto3" json:"former_log,omitempty"`
 	// Unlock key. Empty: autolock is off.
-	UnlockKey     string `protobuf:"bytes,9,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
+	UnlockKey string `protobuf:"bytes,9,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
+	// Names of the nodes that cannot know advertise_addr. Each must call JoinCluster with it.
+	NodesToTell []string `protobuf:"bytes,10,rep,name=nodes_to_tell,json=nodesToTell,proto3" json:"nodes_to_tell,omitempty"`
+	// Time until which the other nodes are awaited. Absent: none is.
+	AwaitedUntil *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=awaited_until,json=awaitedUntil,proto3" json:"awaited_until,omitempty"`
+	// The cluster is a trial.
+	Trial         bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -194,6 +200,27 @@ func (x *RecoveryResponse) GetUnlockKey() string {
 	return ""
 }
 
+func (x *RecoveryResponse) GetNodesToTell() []string {
+	if x != nil {
+		return x.NodesToTell
+	}
+	return nil
+}
+
+func (x *RecoveryResponse) GetAwaitedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AwaitedUntil
+	}
+	return nil
+}
+
+func (x *RecoveryResponse) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
 // RestoreRequest has the options or a part of the backup.
 type RestoreRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -258,9 +285,13 @@ type RestoreOptions struct {
 	// Whether the node gets tasks.
 	Availability Availability `protobuf:"varint,3,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
 	// Restore even if the node is in a cluster, which it then leaves, or if a manager of the backup's cluster answers.
+	// That manager then steps down.
 	Force bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	// Header that Backup returned.
-	Header        *BackupHeader `protobuf:"bytes,5,opt,name=header,proto3" json:"header,omitempty"`
+	Header *BackupHeader `protobuf:"bytes,5,opt,name=header,proto3" json:"header,omitempty"`
+	// Make a separate cluster with its own id and keys, and without the other nodes. It excludes force. Daemons that do
+	// not know feature level 4 ignore it.
+	Trial         bool `protobuf:"varint,6,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -328,6 +359,13 @@ func (x *RestoreOptions) GetHeader() *BackupHeader {
 		return x.Header
 	}
 	return nil
+}
+
+func (x *RestoreOptions) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
 }
 
 type BackupRequest struct {
@@ -620,7 +658,7 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\x16ForceNewClusterRequest\x12\x1f\n" +
 	"\vlisten_addr\x18\x01 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
-	"\x0eadvertise_addr\x18\x02 \x01(\tR\radvertiseAddr\"\xe8\x02\n" +
+	"\x0eadvertise_addr\x18\x02 \x01(\tR\radvertiseAddr\"\xe3\x03\n" +
 	"\x10RecoveryResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12'\n" +
 	"\fworker_token\x18\x02 \x01(\tB\x04ص\x18\x01R\vworkerToken\x12)\n" +
@@ -633,17 +671,22 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\n" +
 	"former_log\x18\b \x01(\tR\tformerLog\x12#\n" +
 	"\n" +
-	"unlock_key\x18\t \x01(\tB\x04ص\x18\x01R\tunlockKey\"[\n" +
+	"unlock_key\x18\t \x01(\tB\x04ص\x18\x01R\tunlockKey\x12\"\n" +
+	"\rnodes_to_tell\x18\n" +
+	" \x03(\tR\vnodesToTell\x12?\n" +
+	"\rawaited_until\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\fawaitedUntil\x12\x14\n" +
+	"\x05trial\x18\f \x01(\bR\x05trial\"[\n" +
 	"\x0eRestoreRequest\x125\n" +
 	"\aoptions\x18\x01 \x01(\v2\x1b.swarmnet.v1.RestoreOptionsR\aoptions\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\xe0\x01\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xf6\x01\n" +
 	"\x0eRestoreOptions\x12\x1f\n" +
 	"\vlisten_addr\x18\x01 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
 	"\x0eadvertise_addr\x18\x02 \x01(\tR\radvertiseAddr\x12=\n" +
 	"\favailability\x18\x03 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12\x14\n" +
 	"\x05force\x18\x04 \x01(\bR\x05force\x121\n" +
-	"\x06header\x18\x05 \x01(\v2\x19.swarmnet.v1.BackupHeaderR\x06header\"\x0f\n" +
+	"\x06header\x18\x05 \x01(\v2\x19.swarmnet.v1.BackupHeaderR\x06header\x12\x14\n" +
+	"\x05trial\x18\x06 \x01(\bR\x05trial\"\x0f\n" +
 	"\rBackupRequest\"T\n" +
 	"\vBackupChunk\x121\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.swarmnet.v1.BackupHeaderR\x06header\x12\x12\n" +
@@ -699,24 +742,25 @@ var file_swarmnet_v1_recovery_proto_goTypes = []any{
 }
 var file_swarmnet_v1_recovery_proto_depIdxs = []int32{
 	9,  // 0: swarmnet.v1.RecoveryResponse.last_change:type_name -> google.protobuf.Timestamp
-	3,  // 1: swarmnet.v1.RestoreRequest.options:type_name -> swarmnet.v1.RestoreOptions
-	10, // 2: swarmnet.v1.RestoreOptions.availability:type_name -> swarmnet.v1.Availability
-	6,  // 3: swarmnet.v1.RestoreOptions.header:type_name -> swarmnet.v1.BackupHeader
-	6,  // 4: swarmnet.v1.BackupChunk.header:type_name -> swarmnet.v1.BackupHeader
-	9,  // 5: swarmnet.v1.BackupHeader.created_at:type_name -> google.protobuf.Timestamp
-	0,  // 6: swarmnet.v1.Recovery.ForceNewCluster:input_type -> swarmnet.v1.ForceNewClusterRequest
-	2,  // 7: swarmnet.v1.Recovery.Restore:input_type -> swarmnet.v1.RestoreRequest
-	4,  // 8: swarmnet.v1.Archive.Backup:input_type -> swarmnet.v1.BackupRequest
-	7,  // 9: swarmnet.v1.Succession.Announce:input_type -> swarmnet.v1.Successor
-	1,  // 10: swarmnet.v1.Recovery.ForceNewCluster:output_type -> swarmnet.v1.RecoveryResponse
-	1,  // 11: swarmnet.v1.Recovery.Restore:output_type -> swarmnet.v1.RecoveryResponse
-	5,  // 12: swarmnet.v1.Archive.Backup:output_type -> swarmnet.v1.BackupChunk
-	8,  // 13: swarmnet.v1.Succession.Announce:output_type -> swarmnet.v1.AnnounceResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	9,  // 1: swarmnet.v1.RecoveryResponse.awaited_until:type_name -> google.protobuf.Timestamp
+	3,  // 2: swarmnet.v1.RestoreRequest.options:type_name -> swarmnet.v1.RestoreOptions
+	10, // 3: swarmnet.v1.RestoreOptions.availability:type_name -> swarmnet.v1.Availability
+	6,  // 4: swarmnet.v1.RestoreOptions.header:type_name -> swarmnet.v1.BackupHeader
+	6,  // 5: swarmnet.v1.BackupChunk.header:type_name -> swarmnet.v1.BackupHeader
+	9,  // 6: swarmnet.v1.BackupHeader.created_at:type_name -> google.protobuf.Timestamp
+	0,  // 7: swarmnet.v1.Recovery.ForceNewCluster:input_type -> swarmnet.v1.ForceNewClusterRequest
+	2,  // 8: swarmnet.v1.Recovery.Restore:input_type -> swarmnet.v1.RestoreRequest
+	4,  // 9: swarmnet.v1.Archive.Backup:input_type -> swarmnet.v1.BackupRequest
+	7,  // 10: swarmnet.v1.Succession.Announce:input_type -> swarmnet.v1.Successor
+	1,  // 11: swarmnet.v1.Recovery.ForceNewCluster:output_type -> swarmnet.v1.RecoveryResponse
+	1,  // 12: swarmnet.v1.Recovery.Restore:output_type -> swarmnet.v1.RecoveryResponse
+	5,  // 13: swarmnet.v1.Archive.Backup:output_type -> swarmnet.v1.BackupChunk
+	8,  // 14: swarmnet.v1.Succession.Announce:output_type -> swarmnet.v1.AnnounceResponse
+	11, // [11:15] is the sub-list for method output_type
+	7,  // [7:11] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_recovery_proto_init() }

@@ -1,0 +1,31 @@
+package dispatcher
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+	"github.com/swarmnet/swarmnet/rpcauth"
+)
+
+// ReportUse takes the report of the calling node after a recovery. Without a report, it says whether one is wanted.
+func (s *Server) ReportUse(ctx context.Context, req *pb.ReportUseRequest) (*pb.ReportUseResponse, error) {
+	node := rpcauth.Peer(ctx).Node
+	if wanted := s.cfg.Backend.View().WantsReport(node); !wanted || req.GetUse() == nil {
+		return &pb.ReportUseResponse{Wanted: wanted}, nil
+	}
+	use, err := wire.AddressUseFromProto(req.GetUse())
+	if err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "the report of addresses is malformed: %v", err)
+	}
+	results, err := s.cfg.Backend.Propose(ctx, "node:"+string(node), state.ReportUse{Node: node, Use: use})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.ReportUseResponse{}, controlapi.Rejection(results[0])
+}

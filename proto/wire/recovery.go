@@ -1,0 +1,54 @@
+package wire
+
+import (
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func recoveryTo(r *swarmnet.Recovery) *pb.RecoveryState {
+	if r == nil {
+		return nil
+	}
+	return &pb.RecoveryState{
+		Revision: r.Revision, Due: timeTo(r.Due),
+		Nodes:    each(r.Nodes, func(id swarmnet.NodeID) string { return string(id) }),
+		Networks: each(r.Networks, func(id swarmnet.NetworkID) string { return string(id) }),
+		Former: each(r.Former, func(f swarmnet.FormerManager) *pb.FormerManager {
+			return &pb.FormerManager{Node: string(f.Node), Addr: f.Addr}
+		}),
+	}
+}
+
+func (d *decoder) recovery(m *pb.RecoveryState) *swarmnet.Recovery {
+	if m == nil {
+		return nil
+	}
+	return &swarmnet.Recovery{
+		Revision: m.GetRevision(), Due: d.time("recovery.due", m.GetDue()),
+		Nodes:    each(m.GetNodes(), func(id string) swarmnet.NodeID { return swarmnet.NodeID(id) }),
+		Networks: each(m.GetNetworks(), func(id string) swarmnet.NetworkID { return swarmnet.NetworkID(id) }),
+		Former: each(m.GetFormer(), func(f *pb.FormerManager) swarmnet.FormerManager {
+			return swarmnet.FormerManager{Node: swarmnet.NodeID(f.GetNode()), Addr: f.GetAddr()}
+		}),
+	}
+}
+
+// AddressUseToProto converts a node's report after a recovery.
+func AddressUseToProto(u swarmnet.AddressUse) *pb.AddressUse {
+	return &pb.AddressUse{
+		Sandboxes: each(u.Sandboxes, TaskToProto), Endpoints: each(u.Endpoints, EndpointToProto),
+		Networks: each(u.Networks, attachmentTo), Grace: durationTo(u.Grace),
+	}
+}
+
+// AddressUseFromProto undoes AddressUseToProto.
+func AddressUseFromProto(m *pb.AddressUse) (swarmnet.AddressUse, error) {
+	return decode(func(d *decoder, m *pb.AddressUse) swarmnet.AddressUse {
+		return swarmnet.AddressUse{
+			Sandboxes: decodeEach(d, m.GetSandboxes(), (*decoder).task),
+			Endpoints: decodeEach(d, m.GetEndpoints(), (*decoder).endpoint),
+			Networks:  decodeEach(d, m.GetNetworks(), (*decoder).attachment),
+			Grace:     d.duration("grace", m.GetGrace()),
+		}
+	}, m)
+}
