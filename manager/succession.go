@@ -110,6 +110,9 @@ func (s successionServer) Announce(_ context.Context, req *pb.Successor) (*pb.An
 	if err := s.m.admitEpoch(req.GetEpoch()); err != nil {
 		return nil, err
 	}
+	if req.GetEpoch() != 0 && s.m.epoch() == 0 { // it may be joining the new group, at the address of a former manager
+		return nil, errStarting
+	}
 	if err := s.m.acceptSuccessor(req); err != nil {
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
