@@ -95,9 +95,11 @@ type Guard struct {
 }
 
 // withExpired are the methods that a node may call with an expired certificate. They are the renewal, and the raft
-// calls by which managers restore their quorum. The raft calls check themselves that the caller is a member.
+// calls by which managers restore their quorum. The raft calls check themselves that the caller is a member. A
+// locked manager needs FormerKeys before it can make them, and only the newest unlock key opens the answer.
 var withExpired = []string{
 	pb.CA_Renew_FullMethodName, pb.Raft_Messages_FullMethodName, pb.Raft_Snapshot_FullMethodName,
+	pb.Autolock_FormerKeys_FullMethodName,
 }
 
 type peerKey struct{}

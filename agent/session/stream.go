@@ -39,6 +39,9 @@ func (s *Session) stream(ctx context.Context, addr string, save chan<- struct{})
 		return false, err
 	}
 	defer conn.Close()
+	if err := s.reportUse(ctx, pb.NewDispatcherClient(conn)); err != nil {
+		return false, because(ctx, err)
+	}
 	st, err := pb.NewDispatcherClient(conn).Session(ctx)
 	if err != nil {
 		return false, because(ctx, err)

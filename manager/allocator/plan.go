@@ -121,8 +121,20 @@ func (p *planner) nodes() {
 	}
 }
 
+// awaitsReports returns the reason why a network gives out no address after a recovery, or "".
+func (p *planner) awaitsReports(n swarmnet.Network) string {
+	why, until := p.d.View().AwaitsReports(n, p.d.Now())
+	if why != "" && (p.due.IsZero() || until.Before(p.due)) {
+		p.due = until
+	}
+	return why
+}
+
 // addrs chooses a free address on each subnet of a network.
 func (p *planner) addrs(n swarmnet.Network) ([]netip.Prefix, bool) {
+	if p.awaitsReports(n) != "" {
+		return nil, false
+	}
 	var out []netip.Prefix
 	for _, sub := range n.Subnets {
 		a, due := p.d.View().FreeAddr(n.ID, sub.Prefix.Addr().Is6(), p.d.Now())

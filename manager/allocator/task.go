@@ -62,6 +62,9 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 		case !n.Allocated():
 			return nil, fmt.Sprintf("network %s has no subnet: the cluster's address pools are used up, add one", n.Spec.Name)
 		}
+		if why := p.awaitsReports(n); why != "" {
+			return nil, why
+		}
 		networks[i] = n
 	}
 	if v.Allocated != v.SpecVersion {

@@ -84,6 +84,7 @@ func everyCommand() []Command {
 		CreateAttachment{Sandbox: task, Name: "box", Node: node, Service: "ext", Rename: true, Attachment: swarmnet.NetworkAttachment{Network: network, Aliases: []string{"db"}, EndpointSettings: swarmnet.EndpointSettings{
 			Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("fd00::9")}, MAC: swarmnet.MAC{2, 0, 0, 0, 0, 9}, GatewayPriority: -1}}},
 		RemoveAttachment{task, node, network},
+		sandboxUse("box", "10.0.2.9/24", epoch),
 	}
 }
 
@@ -93,7 +94,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 53 {
+	if len(seen) != len(in.Commands) || len(seen) != 54 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message
