@@ -96,7 +96,7 @@ func (c CA) Rotating() bool { return c.Stage%2 == 1 }
 // Awaits reports whether a node is up and has yet to store the current stage. Other nodes catch up when they return.
 func (c CA) Awaits(n Node) bool {
 	return n.RootStage < c.Stage && n.Description.FeatureLevel >= RootRotationLevel &&
-		(n.Status.State == NodeReady || n.Status.State == NodeDisconnected)
+		(n.Status.State == NodeReady || n.Status.State == NodeDisconnected && n.Status.Awaited.IsZero())
 }
 
 // Missed returns the number of roots that are newer than that of a node.

@@ -174,6 +174,8 @@ type UpdateStatus struct {
 	Started   time.Time
 	Completed time.Time
 	Message   string
+	// SpecVersion is that with which the rollout began. It is 0 below SlotLevel.
+	SpecVersion uint64 `json:",omitzero"`
 }
 
 // Settled reports whether no rollout is under way or paused.

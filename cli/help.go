@@ -262,10 +262,11 @@ Like docker service update, with these differences:
   swarmnet service update web -- /opt/web-2`,
 	},
 	"service rollback": {
-		long: `Restore the spec that a service had before its last change, including networks and ports, and wait
-until its tasks have been updated. Only one earlier spec is kept, so a second rollback is refused.
+		long: `Return a service to the last version that worked, including networks and ports, and wait until its
+tasks have been updated. Its replicas and its policy stay. If there is no such version, undo the last
+change. Only one earlier spec is kept, so a second rollback is refused.
 
-Like docker service rollback.`,
+Like docker service rollback, which always undoes only the last change.`,
 		example: `  swarmnet service rollback web`,
 	},
 	"service rm": {

@@ -3,6 +3,7 @@ package daemon
 import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
 // objectFacts returns doctor's input about networks, services and sandboxes. a may be nil.
@@ -20,6 +21,7 @@ func (s *localServer) objectFacts(a *agent.Agent) doctor.Objects {
 		add("sandboxes", sb.Spec.Name)
 	}
 	if mgr, err := s.d.manager(); err == nil {
+		o.Waiting = orchestrator.Waiting(mgr.View())
 		for n := range mgr.View().Networks() {
 			add("networks", n.Spec.Name)
 		}

@@ -159,7 +159,7 @@ func (f *feed) receiveEvents(ctx context.Context, req *pb.EventsRequest) error {
 		if err != nil {
 			return err
 		}
-		if e.GetKind() != "endpoint" { // the events of its task say more
+		if e.GetKind() != "endpoint" && e.GetKind() != "slot" { // the events of its task say more
 			events = append(events[max(0, len(events)+1-keptEvents):], e)
 		}
 		f.update(func() { f.events = events })

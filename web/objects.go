@@ -99,7 +99,8 @@ func taskOf(t swarmnet.Task, n swarmnet.Node, endpoints []swarmnet.Endpoint) obj
 	}
 	return taskHealth(t, n).addTo(object{
 		"name": name, "service": short(t.In()), "node": short(t.Node), "addrs": addrs, "since": t.Status.At.Unix() * 1000,
-		"ended": t.Status.State.Terminal(), "running": t.Status.State == swarmnet.TaskRunning,
+		"ended":   t.Status.State.Terminal(),
+		"running": t.Status.State == swarmnet.TaskRunning && n.Status.State != swarmnet.NodeDown,
 	})
 }
 

@@ -121,7 +121,8 @@ var Catalog = [...]Description{
 	ServiceTasksDesired: {"swarmnet_service_tasks_desired", "gauge", "service",
 		"Tasks that should run."},
 	ServiceTasks: {"swarmnet_service_tasks", "gauge", "service state",
-		"Tasks, without those that are stopped, replaced or on a node that is down. The state running is present even if it is 0."},
+		"Tasks, without those that are stopped, replaced or on a node that is down. " +
+			"The state running is present even if it is 0."},
 	ServiceUpdatePaused: {"swarmnet_service_update_paused", "gauge", "service",
 		"1 if an update or a rollback has failed and waits for a user."},
 	NetworkAddresses: {"swarmnet_network_addresses", "gauge", "network state",

@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -111,7 +112,7 @@ func (s *service) rollout(slots []*slot) *rollout {
 func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (failed, pending bool) {
 	for _, t := range sl.tasks {
 		st := t.Status.State
-		if (st == swarmnet.TaskFailed || st == swarmnet.TaskRejected) && s.rolled(t) && !endedWithNode(t) {
+		if (st == swarmnet.TaskFailed || st == swarmnet.TaskRejected) && rolled(&s.Service, t) && !endedWithNode(t) {
 			failed, r.last = true, t.Name()
 		}
 	}
@@ -127,24 +128,25 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 	if !s.upToDate(t) {
 		return failed, false
 	}
-	rolled := s.rolled(t)
+	isNew := rolled(&s.Service, t)
 	switch {
 	case s.down(sl):
 		pending, r.busy = true, true
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
-		pending = rolled && (!s.serves(t) || !s.reached(t.Meta.UpdatedAt.Add(cfg.Delay)))
-		r.busy = r.busy || rolled && !s.reached(t.Meta.UpdatedAt.Add(cfg.Monitor))
+		pending = isNew && (!s.serves(t) || !s.reached(t.Meta.UpdatedAt.Add(cfg.Delay)))
+		r.busy = r.busy || isNew && !s.reached(t.Meta.UpdatedAt.Add(cfg.Monitor))
 	case t.Status.State == swarmnet.TaskComplete:
 	default:
-		pending = rolled
+		pending = isNew
 		r.busy = true
 	}
 	return failed, pending
 }
 
-// rolled reports whether the rollout has made a task. The spec may have changed since in ways that replace no task.
-func (s *service) rolled(t swarmnet.Task) bool {
-	return s.upToDate(t) && (t.SpecVersion == s.SpecVersion || !t.Meta.CreatedAt.Before(s.Update.Started))
+// rolled reports whether a service's rollout has made a task. The spec may have changed since in ways that replace no
+// task.
+func rolled(s *swarmnet.Service, t swarmnet.Task) bool {
+	return t.SpecVersion >= cmp.Or(s.Update.SpecVersion, s.SpecVersion)
 }
 
 func (s *service) tooManyFailed(r *rollout, cfg swarmnet.UpdateConfig) bool {

@@ -80,7 +80,7 @@ func (c *convergence) updated(t swarmnet.Task) bool {
 	if c.Update.Message == state.Rebalancing {
 		return !t.Displaced
 	}
-	return t.SpecVersion == c.SpecVersion || t.Meta.CreatedAt.After(c.Update.Started)
+	return rolled(&c.Service, t)
 }
 
 // findTaskProblems adds a problem for each place without a running task of the current spec. Such a place is a slot, or

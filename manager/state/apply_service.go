@@ -192,6 +192,9 @@ func (c RollbackService) apply(x *tx) *Rejection {
 func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swarmnet.UpdateState, message string) {
 	if v.Spec.Mode.OwnsTasks() && tasksDiffer(v.Spec, spec) {
 		v.Update = swarmnet.UpdateStatus{State: phase, Started: x.m.At, Message: message}
+		if x.s.Level() >= swarmnet.SlotLevel {
+			v.Update.SpecVersion = v.SpecVersion + 1
+		}
 	}
 	v.Spec = spec
 	v.SpecVersion++

@@ -165,8 +165,10 @@ func (c RebalanceService) apply(x *tx) *Rejection {
 			put(x, t)
 		}
 	}
-	v.Update = swarmnet.UpdateStatus{State: swarmnet.UpdateRunning, Started: x.m.At, Message: Rebalancing}
 	v.SpecVersion++ // so that a slot may have the task and its successor
+	v.Update = swarmnet.UpdateStatus{
+		State: swarmnet.UpdateRunning, Started: x.m.At, Message: Rebalancing, SpecVersion: v.SpecVersion,
+	}
 	put(x, v)
 	return nil
 }

@@ -80,7 +80,7 @@ func ServiceToProto(s swarmnet.Service) *pb.Service {
 		Ports: each(s.Ports, portTo), Allocated: s.Allocated, Removing: s.Removing, SpecUpdated: s.SpecUpdated,
 		Update: &pb.UpdateStatus{
 			State: enumTo[pb.UpdateState](s.Update.State), Started: timeTo(s.Update.Started),
-			Completed: timeTo(s.Update.Completed), Message: text(s.Update.Message),
+			Completed: timeTo(s.Update.Completed), Message: text(s.Update.Message), SpecVersion: s.Update.SpecVersion,
 		},
 	}
 	if s.Previous != nil {
@@ -131,6 +131,7 @@ func (d *decoder) service(m *pb.Service) swarmnet.Service {
 			State:     enumFrom(d, "update state", m.GetUpdate().GetState(), swarmnet.UpdateRolledBack),
 			Started:   d.time("update.started", m.GetUpdate().GetStarted()),
 			Completed: d.time("update.completed", m.GetUpdate().GetCompleted()), Message: m.GetUpdate().GetMessage(),
+			SpecVersion: m.GetUpdate().GetSpecVersion(),
 		},
 	}
 	if m.GetPrevious() != nil {

@@ -73,7 +73,11 @@ func (m *manager) open(s *stream, desc swarmnet.NodeDescription, epoch uint64, w
 		m.end(old)
 	}
 	cmd := state.OpenSession{Node: s.agent.id, Description: desc, Manager: m.id, NewEpoch: epoch == 0}
-	m.w.group.propose(m.node, []state.Command{cmd}, func(r []state.Result, ok bool) {
+	cmds := []state.Command{cmd}
+	if m.view.WantsReport(s.agent.id) {
+		cmds = append(cmds, state.ReportUse{Node: s.agent.id})
+	}
+	m.w.group.propose(m.node, cmds, func(r []state.Result, ok bool) {
 		if !ok || r[0].Err != nil || !s.managerEnd.open {
 			s.close(s.managerEnd)
 			return

@@ -3114,7 +3114,9 @@ type UpdateStatus struct {
 	// Time of the end. Absent until then.
 	Completed *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=completed,proto3" json:"completed,omitempty"`
 	// Explanation of the phase, for users.
-	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	// Service.spec_version with which the rollout began. 0: it began below feature level 4.
+	SpecVersion   uint64 `protobuf:"varint,5,opt,name=spec_version,json=specVersion,proto3" json:"spec_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3175,6 +3177,13 @@ func (x *UpdateStatus) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *UpdateStatus) GetSpecVersion() uint64 {
+	if x != nil {
+		return x.SpecVersion
+	}
+	return 0
 }
 
 // Service is a group of equal tasks with a common name.
@@ -7122,12 +7131,13 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
 	"\x03VIP\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\fR\x04addr\"\xc8\x01\n" +
+	"\x04addr\x18\x02 \x01(\fR\x04addr\"\xf1\x01\n" +
 	"\fUpdateStatus\x12.\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x18.swarmnet.v1.UpdateStateR\x05state\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x128\n" +
 	"\tcompleted\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tcompleted\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\tR\amessage\"\xf2\x03\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12'\n" +
+	"\fspec_version\x18\x05 \x01(\x04B\x04\x90\xb5\x18\x04R\vspecVersion\"\xf2\x03\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
