@@ -4,7 +4,7 @@ package main
 // partitioned and healed.
 func simulationBugs() []Bug {
 	cutAndHeal := Test{"internal/testing/simulation", "TestCutAndHeal/first"}
-	data := Test{"internal/testing/simulation", "TestDataIsSafe"}
+	data := Test{"internal/testing/simulation", "TestDataIsSafe/first"}
 	return []Bug{{
 		Name: "data-two-writers", File: "agent/task/precedes.go",
 		Old:  "		return next.Spec.HasData()\n",

@@ -33,50 +33,37 @@ const few = 40
 
 // TestCutAndHeal shows that after any partitions, changes and failures, every node applies the managers' state. The
 // conditions in check.go hold all the time.
-func TestCutAndHeal(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run keeps little memory for long
-	t.Run("first", func(t *testing.T) {
-		run := slices.Clone(failedOnce)
-		for seed := range min(few, *seeds) {
-			run = append(run, *first+seed)
-		}
-		all(t, Run, run)
-	})
-	if testing.Short() {
-		return
-	}
-	t.Run("others", func(t *testing.T) {
-		var run []uint64
-		for seed := uint64(few); seed < *seeds; seed++ {
-			run = append(run, *first+seed)
-		}
-		all(t, Run, run)
-	})
-}
+func TestCutAndHeal(t *testing.T) { inTwoParts(t, Run, few, failedOnce) }
 
 // TestDataIsSafe shows that the conditions of dataChecks hold through outages, updates, drains and restores.
-func TestDataIsSafe(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	count := *seeds
-	if testing.Short() {
-		count = min(count, few/2)
+func TestDataIsSafe(t *testing.T) { inTwoParts(t, RunWithData, few/2, nil) }
+
+type simulate func(seed uint64) (failures, trace []string)
+
+// inTwoParts runs the seeds in known and the first few, and then the others unless the test is short.
+func inTwoParts(t *testing.T, f simulate, few uint64, known []uint64) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run keeps little memory for long
+	between := func(from, to uint64) (run []uint64) {
+		for seed := from; seed < to; seed++ {
+			run = append(run, *first+seed)
+		}
+		return run
 	}
-	var run []uint64
-	for seed := range count {
-		run = append(run, *first+seed)
+	t.Run("first", func(t *testing.T) { all(t, f, slices.Concat(known, between(0, min(few, *seeds)))) })
+	if !testing.Short() {
+		t.Run("others", func(t *testing.T) { all(t, f, between(few, *seeds)) })
 	}
-	all(t, RunWithData, run)
 }
 
 // all runs the seeds. It runs as many at a time as there are processors.
-func all(t *testing.T, simulate func(uint64) (failures, trace []string), run []uint64) {
+func all(t *testing.T, f simulate, run []uint64) {
 	next := make(chan uint64)
 	var wg sync.WaitGroup
 	var failed atomic.Int32
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for seed := range next {
-				if failures, trace := simulate(seed); len(failures) > 0 {
+				if failures, trace := f(seed); len(failures) > 0 {
 					failed.Add(1)
 					t.Errorf("seed %d:\n%s\nwhat was done:\n%s", seed, strings.Join(failures, "\n"), strings.Join(trace, "\n"))
 				}
