@@ -151,8 +151,13 @@ func stopTimeout(seconds int) (time.Duration, error) {
 	if seconds == -1 {
 		return 10 * time.Second, nil
 	}
-	return Seconds("stop-timeout", seconds)
+	d, err := Seconds("stop-timeout", seconds)
+	return Grace(d), err
 }
+
+// Grace returns the value in a spec for a grace period that a user has given. There, zero means the default, so the
+// shortest period stands for none.
+func Grace(d time.Duration) time.Duration { return max(d, time.Nanosecond) }
 
 // Seconds parses a number of seconds. It must not be negative.
 func Seconds(flag string, seconds int) (time.Duration, error) {

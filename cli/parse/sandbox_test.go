@@ -265,3 +265,10 @@ func TestMoment(t *testing.T) {
 		}
 	}
 }
+
+// In a spec, a grace period of zero stands for ten seconds.
+func TestStopTimeoutOfZeroKillsAtOnce(t *testing.T) {
+	if d, err := stopTimeout(0); err != nil || d <= 0 || d > time.Millisecond {
+		t.Errorf("%v, %v", d, err)
+	}
+}
