@@ -1,0 +1,56 @@
+package dispatcher
+
+import (
+	"context"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/rpcauth"
+)
+
+// PresenceServer returns the Presence service.
+func (s *Server) PresenceServer() pb.PresenceServer { return presence{backend: s.cfg.Backend} }
+
+type presence struct {
+	pb.UnimplementedPresenceServer
+	backend Backend
+}
+
+func (p presence) AnnounceStop(ctx context.Context, req *pb.AnnounceStopRequest) (*pb.AnnounceStopResponse, error) {
+	node := rpcauth.Peer(ctx).Node
+	stop := state.AnnounceStop{Node: node, Epoch: req.GetEpoch(), Host: req.GetHost()}
+	results, err := p.backend.Propose(ctx, "node:"+string(node), stop)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.AnnounceStopResponse{}, controlapi.Rejection(results[0])
+}
+
+// RenewLeases stores nothing. The node was ready after it sent the request, so it can only go down later. The managers
+// count from then before they replace a task.
+func (p presence) RenewLeases(ctx context.Context, _ *pb.RenewLeasesRequest) (*pb.RenewLeasesResponse, error) {
+	if err := p.backend.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	view, resp := p.backend.View(), &pb.RenewLeasesResponse{}
+	n, _ := view.Node(rpcauth.Peer(ctx).Node)
+	if n.Status.State != swarmnet.NodeReady {
+		return resp, nil
+	}
+	for t := range view.TasksByNode(n.ID) {
+		if getsLease(t) {
+			resp.Tasks = append(resp.Tasks, string(t.ID))
+		}
+	}
+	return resp, nil
+}
+
+// getsLease reports whether a task needs a lease and may have one. A replaced task gets none for its start, because
+// its node may not know of the replacement yet.
+func getsLease(t swarmnet.Task) bool {
+	drains := t.Desired == swarmnet.DesireDraining && t.Status.State == swarmnet.TaskRunning
+	wanted := t.Desired <= swarmnet.DesireRunning && !t.Status.State.Terminal()
+	return t.Spec.NodeLoss.FenceAfter > 0 && (wanted || drains)
+}
