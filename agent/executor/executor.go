@@ -46,6 +46,8 @@ type Spec struct {
 	DNS netip.AddrPort
 	// Hold means that there is no command. The workload only keeps the resolver's sockets open until it is stopped.
 	Hold bool
+	// Lease is the beginning of the workload's lease, as the time since the boot. It counts if Settings has fencing.
+	Lease time.Duration
 	// OwnNetwork means that the network namespace is the workload's own, so that it may change its settings.
 	OwnNetwork bool
 
@@ -93,6 +95,8 @@ type Status struct {
 	Stopping bool
 	// OOMKilled means that it has failed after the kernel killed one of its processes for lack of memory.
 	OOMKilled bool
+	// Fenced means that it was told to stop because its lease had expired.
+	Fenced bool
 }
 
 // Sockets are the sockets of a sandbox's resolver.

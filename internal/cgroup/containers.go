@@ -12,7 +12,31 @@ import (
 
 const mountPoint = "/sys/fs/cgroup"
 
-// Containers returns the path, in each hierarchy, below which runc makes the groups of a daemon's containers.
+// ForRuntime returns the path by which runc knows a group. It is empty unless the daemon owns a cgroup of version 2.
+func (g Group) ForRuntime() string {
+	if len(g) != 1 || !g[0].V2 || !owned() {
+		return ""
+	}
+	if path, ok := strings.CutPrefix(g[0].Path, mountPoint+"/"); ok && exists(mountPoint, "cgroup.controllers") {
+		return "/" + path
+	}
+	return ""
+}
+
+// Vacate prepares a task's group for runc, which enables all controllers in the groups above it.
+func (g Group) Vacate() error {
+	parents.Lock()
+	defer parents.Unlock()
+	for _, d := range g.child("../..") {
+		if !isRoot(d.Path) {
+			return vacate(d.Path)
+		}
+	}
+	return nil
+}
+
+// Containers returns the path, in each hierarchy, below which runc makes the groups of a daemon's containers if
+// ForRuntime has none.
 func Containers(dataDir string) string {
 	return Group{{Path: "/"}}.Daemon(dataDir)[0].Path + ".containers"
 }

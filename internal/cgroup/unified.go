@@ -78,7 +78,7 @@ func Release() error {
 	}
 	var errs []error
 	for _, dir := range append(children(own[0].Path), own[0].Path) {
-		if names := known(strings.Fields(read(dir, "cgroup.subtree_control"))); len(names) > 0 {
+		if names := strings.Fields(read(dir, "cgroup.subtree_control")); len(names) > 0 {
 			errs = append(errs, write(dir, "cgroup.subtree_control", "-"+strings.Join(names, " -")))
 		}
 	}

@@ -94,6 +94,10 @@ func (k *Container) Wait() { k.handle.wait() }
 // OOMKilled reports whether the kernel has killed one of its processes for lack of memory. It works until Finish.
 func (k *Container) OOMKilled() bool { return cgroup.Everywhere(k.cgroup).OOMKilled() }
 
+// Hurry shortens the time for which Finish waits for a containerd that is away. It is for a container that was told to
+// stop: its exit status decides nothing, and the host may be shutting down.
+func (k *Container) Hurry() { k.engine.hurried.Store(true) }
+
 // Finish returns the exit status after Wait, when all output has been passed on. The container's files stay.
 func (k *Container) Finish() (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)

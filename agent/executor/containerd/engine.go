@@ -16,6 +16,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/containerd/containerd/api/services/containers/v1"
@@ -45,6 +46,8 @@ const (
 	callTimeout = 2 * time.Minute
 	// patience is the time for which a task waits for a containerd that is starting.
 	patience = 30 * time.Second
+	// shortPatience replaces it after Container.Hurry. It lets containerd's shim reap the process.
+	shortPatience = 500 * time.Millisecond
 )
 
 // Config is the configuration of an Engine.
@@ -60,6 +63,8 @@ type Config struct {
 // Engine is the containerd of a node. It connects when it is used. It is safe for concurrent use.
 type Engine struct {
 	Config
+
+	hurried atomic.Bool
 
 	dialing sync.Mutex
 	client  *client
@@ -196,7 +201,8 @@ func (e *Engine) insist(ctx context.Context, use func(*client) error) error {
 			defer func() { seen = time.Now() }()
 			return use(c)
 		})
-		if !errors.Is(err, executor.ErrUnavailable) || time.Since(seen) > patience {
+		away := time.Since(seen)
+		if !errors.Is(err, executor.ErrUnavailable) || away > patience || away > shortPatience && e.hurried.Load() {
 			return err
 		}
 		select {

@@ -33,6 +33,8 @@ type Spec struct {
 	Dir string
 	// Init is a static program of the node with its first arguments. If it is set, it starts the command.
 	Init []string
+	// Cgroup is the path of its cgroup. If it is empty, that lies below Engine.Cgroup.
+	Cgroup string `json:",omitempty"`
 }
 
 // DefaultCapabilities returns the set that images expect, because Docker grants it.
@@ -114,7 +116,7 @@ func (s Spec) runtime(image oci.ImageConfig) (*specs.Spec, error) {
 	return out, err
 }
 
-func (s Spec) cgroup() string { return path.Join(s.Engine.Cgroup, string(s.Task.ID)) }
+func (s Spec) cgroup() string { return cmp.Or(s.Cgroup, path.Join(s.Engine.Cgroup, string(s.Task.ID))) }
 
 func unified() bool { return unix.Access("/sys/fs/cgroup/cgroup.controllers", unix.F_OK) == nil }
 

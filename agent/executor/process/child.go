@@ -34,6 +34,7 @@ type shimSpec struct {
 	Stdin    bool           `json:"stdin,omitempty"`
 	TTY      bool           `json:"tty,omitempty"`
 	Hold     bool           `json:"hold,omitempty"`
+	Lease    time.Duration  `json:"lease,omitempty"` // in the shim, the last one
 
 	OwnNetwork  bool              `json:"own_network,omitempty"`
 	Sysctls     map[string]string `json:"sysctls,omitempty"`
@@ -42,6 +43,8 @@ type shimSpec struct {
 	Confinement confinement       `json:"confinement"`
 	Container   *containerd.Spec  `json:"container,omitempty"`
 }
+
+var errStoppedEarly = errors.New("stopped before its command was started")
 
 // copying copies the standard output and error of a command to the log.
 type copying struct{ sync.WaitGroup }
@@ -72,7 +75,7 @@ func (s *shim) start(children *os.Root) (*copying, int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rec.Stopping {
-		return nil, 128 + int(syscall.SIGTERM), errors.New("stopped before its command was started")
+		return nil, 128 + int(syscall.SIGTERM), errStoppedEarly
 	}
 	pid, err := fork(path, s.spec, f.theirs, s.spec.TTY)
 	closeAll(f.theirs[:])

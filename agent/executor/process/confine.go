@@ -51,7 +51,7 @@ func (p Policy) confine(spec executor.Spec) (confinement, error) {
 			c.Ulimits = append(c.Ulimits, u)
 		}
 	}
-	if spec.Container != nil { // runc makes its cgroup
+	if spec.Container != nil && p.Cgroup.ForRuntime() == "" { // runc makes its cgroup elsewhere
 		return c, nil
 	}
 	var err error

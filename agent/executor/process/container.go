@@ -25,7 +25,7 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 	}
 	defaults := p.Privileges.Capabilities(^uint64(0)) & containerd.DefaultCapabilities()
 	s := &containerd.Spec{
-		Engine: p.Containers.Config, Task: spec,
+		Engine: p.Containers.Config, Task: spec, Cgroup: c.Cgroup.ForRuntime(),
 		Capabilities: spec.Privileges.Capabilities(defaults),
 	}
 	s.Task.Ulimits, s.Task.Privileges.NoNewPrivileges = nil, &c.NoNewPrivileges
@@ -50,6 +50,12 @@ func (s *shim) runContainer() error {
 	if err != nil {
 		return err
 	}
+	select {
+	case <-s.stopped:
+		s.end(128+int(syscall.SIGTERM), errStoppedEarly.Error())
+		return nil
+	default:
+	}
 	k, err := containerd.Start(*s.spec.Container, f.theirs)
 	closeAll(f.theirs[:])
 	if err != nil {
@@ -70,6 +76,7 @@ func (s *shim) runContainer() error {
 	debug.FreeOSMemory()
 	debug.SetGCPercent(littleGarbage)
 
+	go func() { <-s.stopped; k.Hurry() }()
 	k.Wait()
 	s.mu.Lock()
 	s.container, s.rec.Exiting, s.rec.OOMKilled = nil, true, k.OOMKilled()

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"syscall"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -148,24 +147,6 @@ func (e *Executor) List() []swarmnet.TaskID {
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
-}
-
-// Stop implements executor.Executor. signal is a name such as SIGTERM or TERM, or a number. The default is the
-// image's, or SIGTERM.
-func (e *Executor) Stop(id swarmnet.TaskID, signal string, grace time.Duration) error {
-	h, err := e.get(id)
-	if err != nil {
-		return err
-	}
-	sig, err := parseSignal(cmp.Or(signal, h.record().StopSignal))
-	if err != nil {
-		sig = syscall.SIGTERM // older managers have stored any text, and the task must end nevertheless
-	}
-	err = h.ask(request{Op: "stop", Signal: int(sig), Grace: grace}, writeTimeout)
-	if errors.Is(err, errGone) {
-		return nil
-	}
-	return err
 }
 
 // Signal implements executor.Executor. signal has the form of Stop and must not be empty.

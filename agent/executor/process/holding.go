@@ -189,7 +189,7 @@ func (h *holding) watch() (executor.Status, <-chan struct{}) {
 	r := h.rec
 	return executor.Status{
 		ID: h.id, Run: r.Run, Phase: r.Phase, PID: r.PID, StartedAt: r.StartedAt, EndedAt: r.EndedAt,
-		ExitCode: r.ExitCode, Err: r.Err, OOMKilled: r.OOMKilled,
+		ExitCode: r.ExitCode, Err: r.Err, OOMKilled: r.OOMKilled, Fenced: r.Fenced,
 		Stopping: r.Stopping || r.Exiting && r.Phase == executor.Running,
 	}, h.changed
 }
@@ -285,7 +285,7 @@ func (h *holding) kill(ctx context.Context) error {
 	if h.conn == nil {
 		return nil
 	}
-	timer := time.NewTimer(5 * time.Second)
+	timer := time.NewTimer(killMargin)
 	defer timer.Stop()
 	for {
 		select {
@@ -309,7 +309,7 @@ func (h *holding) killShim() {
 		return
 	default:
 	}
-	if h.rec.ShimPID > 1 {
+	if h.rec.ShimPID > 1 && !h.closing {
 		_ = syscall.Kill(h.rec.ShimPID, syscall.SIGKILL)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // request is a request of the daemon. Op is one of:
 //
-//   - "stop", "probe"
+//   - "stop", "probe", "lease"
 //   - "exec", with the three files of the command
 //   - "signal", for the command that the request with the number Exec started, or for the workload's command if Exec
 //     is 0
@@ -31,6 +31,7 @@ type request struct {
 	Op     string        `json:"op"`
 	Signal int           `json:"signal,omitempty"`
 	Grace  time.Duration `json:"grace,omitempty"`
+	Lease  time.Duration `json:"lease,omitempty"`
 	// For probe: a command, or an address for a connection.
 	Command []string      `json:"command,omitempty"`
 	Addr    string        `json:"addr,omitempty"`

@@ -127,6 +127,9 @@ func (s *shim) run() error {
 	if err := s.save(atomicfile.NoSync); err != nil {
 		return err
 	}
+	if err := s.watchLease(); err != nil {
+		return err
+	}
 	go s.accept(l.(*net.UnixListener))
 	s.onSignals()
 	if s.spec.Container != nil {
@@ -180,7 +183,13 @@ func (s *shim) onSignals() {
 	signal.Notify(ch, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	go func() {
 		for range ch {
-			s.stop(syscall.SIGTERM, 10*time.Second)
+			s.mu.Lock()
+			sig, grace := ownStop(s.spec.Confinement.Settings, s.rec)
+			again := s.rec.Stopping
+			s.mu.Unlock()
+			if !again { // the first request may have had a longer grace period
+				s.stop(sig, grace)
+			}
 		}
 	}()
 }
@@ -259,6 +268,9 @@ func (s *shim) serve(c *net.UnixConn) {
 		switch req.Op {
 		case "stop":
 			s.stop(syscall.Signal(req.Signal), req.Grace)
+			s.reply(c, req.Seq, nil)
+		case "lease":
+			s.renewLease(req.Lease)
 			s.reply(c, req.Seq, nil)
 		case "probe":
 			go func() { s.reply(c, req.Seq, s.probe(req)) }()

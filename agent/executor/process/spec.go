@@ -36,6 +36,7 @@ type record struct {
 	Err       string         `json:"err,omitempty"`
 	Stopping  bool           `json:"stopping,omitempty"`
 	OOMKilled bool           `json:"oom_killed,omitempty"`
+	Fenced    bool           `json:"fenced,omitempty"`
 	// For containers:
 	StopSignal string `json:"stop_signal,omitempty"` // of the image
 	Exiting    bool   `json:"exiting,omitempty"`     // it has ended, and its exit status is awaited

@@ -53,6 +53,11 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 	if err := confined.cgroupError(confined.Cgroup.Create(confined.Limits)); err != nil {
 		return nil, err
 	}
+	if spec.Container != nil {
+		if err := confined.Cgroup.Vacate(); err != nil {
+			return nil, err
+		}
+	}
 	l, err := listen(dir)
 	if err != nil {
 		return nil, err
@@ -132,7 +137,7 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 	}
 	return writeJSON(filepath.Join(dir, specFile), shimSpec{
 		Command: spec.Command, Env: environment(spec.Env, hostname), Dir: workDir, Hostname: hostname, DNS: spec.DNS, Run: spec.Run,
-		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY, Hold: spec.Hold,
+		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY, Hold: spec.Hold, Lease: spec.Lease,
 		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: policy.Hidden,
 		Confinement: confined, Container: container,
 	}, atomicfile.NoSync)
