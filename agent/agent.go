@@ -54,6 +54,8 @@ type Agent struct {
 	passes                  passes
 	swept                   sync.Once // runs once on an idle node
 	cutOff                  cutOffNodes
+	leases                  leases
+	closing, draining       atomic.Bool // the steps of Shutdown
 	failing                 failures
 	managerErr              atomic.Pointer[error]  // why the manager on this node does not work
 	orphans                 orphans                // used only by plan
@@ -128,12 +130,14 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		cfg: cfg, parts: p, key: key,
 		wake:    make(chan struct{}, 1),
 		orphans: orphans{},
+		leases:  leases{wake: make(chan struct{}, 1)},
 		cutOff:  cutOffNodes{wake: make(chan struct{}, 1), since: map[swarmnet.NodeID]time.Time{}},
 	}
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
-		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers,
+		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of,
+		Shutdown: func() (bool, bool) { return a.closing.Load(), a.draining.Load() },
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
@@ -168,6 +172,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if a.inCluster() {
 		g.Go(func() error { return a.session.Run(ctx) })
+		g.Go(func() error { return a.keepLeases(ctx) })
 		g.Go(func() error { return a.probePaths(ctx) })
 		g.Go(func() error { return a.probeDisputed(ctx) })
 	}

@@ -80,14 +80,7 @@ func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[
 // end stops a task and removes it.
 func end(ctx context.Context, ex executor.Executor, id swarmnet.TaskID) error {
 	if ex.Status(id).Phase < executor.Ended && ex.Stop(id, "", leaveGrace) == nil {
-		tick := time.NewTicker(20 * time.Millisecond)
-		defer tick.Stop()
-		for ex.Status(id).Phase < executor.Ended && ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-tick.C:
-			}
-		}
+		poll(ctx, func() bool { return ex.Status(id).Phase >= executor.Ended })
 	}
 	return ex.Remove(ctx, id)
 }

@@ -151,6 +151,10 @@ func (a *Agent) take(r session.Reading) bool {
 	if !changed || !a.inCluster() {
 		return changed
 	}
+	select {
+	case a.leases.wake <- struct{}{}:
+	default:
+	}
 	settings := member.Settings{
 		ClusterID: r.Set.Cluster.ID, ClusterEpoch: r.Set.Cluster.Epoch, Epoch: epoch, Keys: r.Set.Cluster.GossipKeys,
 	}

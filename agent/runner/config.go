@@ -29,6 +29,10 @@ type Config struct {
 	Node      Node
 	// Hears reports whether kernel events of sandboxes are received.
 	Hears func() bool
+	// Lease returns the beginning of a task's lease, as in executor.Spec, or 0. If it is nil, there are no leases.
+	Lease func(swarmnet.TaskID) time.Duration
+	// Shutdown reports whether the host shuts down, and whether its workloads drain already. It may be nil.
+	Shutdown func() (begun, drains bool)
 	// Hostname is the host's.
 	Hostname string
 	// Durations counts the duration of each pass over a sandbox. It may be nil.

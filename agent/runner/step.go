@@ -49,7 +49,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 			in.NetworkErr, in.NetworkFor = errOwnerDown, task.RejectAfter
 		}
 	}
-	out := task.Decide(in)
+	out := r.decide(want, in)
 	if err := r.report(want, out.Status); err != nil {
 		return false, err
 	}
@@ -104,10 +104,13 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string) err
 		return err
 	}
 	defer release()
+	if r.obstacle(want) != "" { // it has come up during the wait
+		return nil
+	}
 	r.detach() // other sandboxes may still use the stack, and our sockets would block those of the new holder
 	s := want.Spec
 	spec := executor.Spec{
-		ID: r.id, Settings: s, Env: env, OwnNetwork: want.Stack.Own(),
+		ID: r.id, Settings: s, Env: env, OwnNetwork: want.Stack.Own(), Lease: r.lease(),
 		Command: s.Command, Dir: s.Dir, User: s.User, Stdin: s.Stdin, TTY: s.TTY, Container: s.Container,
 		Limits: s.Resources.Limits, Ulimits: s.Ulimits, OOMScoreAdj: s.OOMScoreAdj,
 		Privileges: s.Privileges, Mounts: s.Mounts, Sysctls: s.Sysctls,

@@ -74,6 +74,7 @@ type Session struct {
 	newer   chan struct{} // closed when set is replaced
 	answers []*pb.Answer  // to send on this stream
 	further []string      // addresses from Follow
+	given   []string      // configured addresses
 
 	saving sync.Mutex // held while the file is written
 }
@@ -82,6 +83,7 @@ type Session struct {
 // again.
 func New(cfg Config) *Session {
 	s := &Session{cfg: cfg, changed: make(chan struct{}, 1), send: make(chan struct{}, 1), renew: make(chan struct{}, 1), newer: make(chan struct{}), fsync: fsync}
+	s.given = slices.Clone(cfg.Managers)
 	if cfg.Path == "" {
 		return s
 	}
@@ -276,12 +278,21 @@ func (s *Session) managers() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	addrs := slices.Clone(s.set.Cluster.Managers)
-	for _, a := range slices.Concat(s.further, s.cfg.Managers) {
+	for _, a := range slices.Concat(s.further, s.given) {
 		if !slices.Contains(addrs, a) {
 			addrs = append(addrs, a)
 		}
 	}
 	return addrs
+}
+
+// forgetFormer drops the addresses that the last set has and the next one lacks. A host that is off costs seconds in
+// each round over the managers. The caller holds the lock.
+func (s *Session) forgetFormer(next []string) {
+	former := func(a string) bool {
+		return len(next) > 0 && slices.Contains(s.set.Cluster.Managers, a) && !slices.Contains(next, a)
+	}
+	s.further, s.given = slices.DeleteFunc(s.further, former), slices.DeleteFunc(s.given, former)
 }
 
 func poke(ch chan<- struct{}) {

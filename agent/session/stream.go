@@ -265,6 +265,7 @@ func (s *Session) publish(set swarmnet.AssignmentSet) bool {
 		s.applied = 0 // its revisions were of another cluster or epoch
 	}
 	if !older {
+		s.forgetFormer(set.Cluster.Managers)
 		s.set, s.have, s.live = set, true, true
 		close(s.newer)
 		s.newer = make(chan struct{})

@@ -1,0 +1,105 @@
+package agent
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+)
+
+const (
+	// renewalsPerLease is the number of renewals within the shortest lease. A task survives an outage of the managers
+	// that is shorter than its lease by one interval.
+	renewalsPerLease = 10
+	// leaseRetry is the pause after a request that has left a task without a new lease.
+	leaseRetry = 250 * time.Millisecond
+	// leaseTimeout is the least time that a manager has for an answer.
+	leaseTimeout = time.Second
+)
+
+// leases has the last answer of the managers about the tasks with fencing.
+type leases struct {
+	wake chan struct{} // the assignments have changed
+	// since has the beginning of each lease, on the clock of package boottime.
+	since atomic.Pointer[map[swarmnet.TaskID]time.Duration]
+}
+
+// of returns the beginning of a task's lease, or 0 if it has none.
+func (l *leases) of(id swarmnet.TaskID) time.Duration {
+	if since := l.since.Load(); since != nil {
+		return (*since)[id]
+	}
+	return 0
+}
+
+// due returns the interval of renewals, or 0 if no task needs a lease. missing means that a task has none.
+func (l *leases) due(set swarmnet.AssignmentSet) (every time.Duration, missing bool) {
+	for id, t := range set.Tasks {
+		after := t.Spec.NodeLoss.FenceAfter
+		if after == 0 || t.Status.State.Terminal() || t.Desired >= swarmnet.DesireShutdown {
+			continue
+		}
+		if d := max(after/renewalsPerLease, 10*time.Millisecond); every == 0 || d < every {
+			every = d
+		}
+		missing = missing || l.of(id) == 0
+	}
+	return every, missing
+}
+
+// keepLeases renews the leases until ctx ends. A node without tasks with fencing sends no request.
+func (a *Agent) keepLeases(ctx context.Context) error {
+	var asked time.Time
+	failed := false
+	for {
+		var timer <-chan time.Time
+		every, missing := a.leases.due(a.session.Read().Set)
+		if pause := every; every > 0 {
+			if missing || failed {
+				pause = min(every, leaseRetry)
+			}
+			timer = time.After(time.Until(asked.Add(pause)))
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-a.leases.wake:
+		case <-timer:
+			asked = time.Now()
+			err := a.renewLeases(ctx, max(2*every, leaseTimeout))
+			if err != nil && !failed && ctx.Err() == nil {
+				a.cfg.Logger.Warn("cannot renew the leases of tasks with fencing, trying again", "err", err)
+			}
+			failed = err != nil
+		}
+	}
+}
+
+// renewLeases asks the managers, and passes the new leases to the shims and to the runners that wait for one.
+func (a *Agent) renewLeases(ctx context.Context, timeout time.Duration) error {
+	tasks, sent, err := a.session.RenewLeases(ctx, timeout)
+	if err != nil {
+		return err
+	}
+	since := map[swarmnet.TaskID]time.Duration{}
+	for _, id := range tasks {
+		since[id] = sent
+	}
+	a.leases.since.Store(&since)
+	shims, ok := a.parts.executor.(interface {
+		RenewLease(swarmnet.TaskID, time.Duration) error
+	})
+	var wg sync.WaitGroup
+	for _, id := range tasks {
+		if a.parts.executor.Status(id).Phase == executor.Absent {
+			a.runners.WorkloadChanged(id)
+		} else if ok {
+			wg.Go(func() { _ = shims.RenewLease(id, sent) }) // it may have ended
+		}
+	}
+	wg.Wait()
+	return nil
+}

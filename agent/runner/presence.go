@@ -1,0 +1,57 @@
+package runner
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/boottime"
+)
+
+// decide is task.Decide for a node that may be shutting down or may have lost the managers.
+func (r *runner) decide(want desired.Task, in task.Input) task.Output {
+	out := task.Decide(in)
+	if why := r.obstacle(want); why != "" && out.Action == task.Start {
+		return task.Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: why}, Sandbox: true}
+	}
+	if _, drains := r.shutdown(want); drains && in.Workload.Phase == executor.Running {
+		out.Row = gossip.EndpointDraining
+	}
+	if in.Workload.Fenced && out.Status.State.Terminal() {
+		out.Status.State, out.Status.Err = swarmnet.TaskShutdown, ""
+		out.Status.Message = fmt.Sprintf("fenced: its node had lost the managers for %v", want.Spec.NodeLoss.FenceAfter)
+	}
+	return out
+}
+
+// obstacle returns the reason why this node must not start the workload now, or "".
+func (r *runner) obstacle(want desired.Task) string {
+	if begun, _ := r.shutdown(want); begun {
+		return "its host shuts down"
+	}
+	// With less than half of a lease, the workload might be stopped before it gets the next one.
+	after, since := want.Spec.NodeLoss.FenceAfter, r.lease()
+	if after > 0 && (since == 0 || boottime.Now()-since > after/2) {
+		return "waiting for a lease from the managers"
+	}
+	return ""
+}
+
+// shutdown is Config.Shutdown for one task. The container in an adopted sandbox is stopped by its engine.
+func (r *runner) shutdown(want desired.Task) (begun, drains bool) {
+	if r.cfg.Shutdown == nil || want.Stack.Adoption != nil {
+		return false, false
+	}
+	return r.cfg.Shutdown()
+}
+
+func (r *runner) lease() time.Duration {
+	if r.cfg.Lease == nil {
+		return 0
+	}
+	return r.cfg.Lease(r.id)
+}

@@ -1,0 +1,70 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/boottime"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// ErrCannotAnnounce means that the managers do not know this start of the daemon, or are too old for announcements.
+var ErrCannotAnnounce = errors.New("the managers take no announcement")
+
+// AnnounceStop tells the managers that the daemon is about to stop, or the whole host. Each has timeout to answer.
+func (s *Session) AnnounceStop(ctx context.Context, host bool, timeout time.Duration) error {
+	now := s.Read()
+	if now.Epoch == 0 || now.Set.Cluster.FeatureLevel < swarmnet.SlotLevel {
+		return ErrCannotAnnounce
+	}
+	return s.askPresence(ctx, timeout, func(ctx context.Context, c pb.PresenceClient) error {
+		_, err := c.AnnounceStop(ctx, &pb.AnnounceStopRequest{Epoch: now.Epoch, Host: host})
+		return err
+	})
+}
+
+// RenewLeases returns the tasks that get a new lease, and its beginning on the clock of package boottime. Each manager
+// has timeout to answer.
+func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]swarmnet.TaskID, time.Duration, error) {
+	var tasks []swarmnet.TaskID
+	var sent time.Duration
+	err := s.askPresence(ctx, timeout, func(ctx context.Context, c pb.PresenceClient) error {
+		sent = boottime.Now() // the answer may be of any age when it is read
+		resp, err := c.RenewLeases(ctx, &pb.RenewLeasesRequest{})
+		for _, id := range resp.GetTasks() {
+			tasks = append(tasks, swarmnet.TaskID(id))
+		}
+		return err
+	})
+	return tasks, sent, err
+}
+
+// askPresence calls one manager after the other until one answers, beginning with that of the stream.
+func (s *Session) askPresence(ctx context.Context, timeout time.Duration,
+	call func(context.Context, pb.PresenceClient) error) error {
+	one := func(addr string) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		conn, err := s.cfg.Dial(ctx, addr)
+		if err != nil {
+			return status.Error(codes.Unavailable, err.Error())
+		}
+		defer conn.Close()
+		return call(ctx, pb.NewPresenceClient(conn))
+	}
+	addrs, err := s.managers(), errors.New("this node knows no manager")
+	first := max(0, slices.Index(addrs, s.Read().Manager))
+	for _, addr := range slices.Concat(addrs[first:], addrs[:first]) {
+		err = one(addr)
+		if c := status.Code(err); c != codes.Unavailable && c != codes.DeadlineExceeded || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
