@@ -63,7 +63,7 @@ func (a *app) daemonCmd() *cobra.Command {
 		defer cancel()
 		return daemon.Run(ctx, f.c)
 	}}
-	cmd.AddCommand(a.daemonResetCmd())
+	cmd.AddCommand(a.daemonResetCmd(), a.daemonShutdownCmd())
 	fl := cmd.Flags()
 	fl.StringVar(&f.config, "config", "", "YAML file that sets any of these flags; the command line takes precedence")
 	fl.StringVar(&f.c.DataDir, "data-dir", "/var/lib/swarmnet", "directory for persistent state")

@@ -27,7 +27,8 @@ func (f *daemonFlags) load(fl *pflag.FlagSet) error {
 	}
 	var errs []error
 	for _, name := range sortedKeys(settings) {
-		if f.pathsOnly && name != "data-dir" && name != "run-dir" && name != "socket" && name != "containerd" {
+		isPath := name == "data-dir" || name == "run-dir" || name == "socket" || name == "containerd"
+		if f.pathsOnly && (!isPath || fl.Lookup(name) == nil) {
 			continue
 		}
 		if err := applySetting(fl, name, new(settings[name])); err != nil {

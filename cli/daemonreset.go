@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
@@ -34,14 +35,7 @@ It refuses a manager without which the cluster would have no quorum.`,
 		if err := checkJSONFlag(format); err != nil {
 			return err
 		}
-		if cmd.Flags().Changed("host") || !strings.HasPrefix(a.host, "unix://") {
-			return usagef("`swarmnet daemon reset` acts on this host, not on %s: "+
-				"run it without --host and SWARMNET_HOST", a.host)
-		}
-		if cmd.Parent().Flags().NFlag() > 0 { // they would be ignored, and other directories would be deleted
-			return usagef("the flags of `swarmnet daemon reset` come after the word reset")
-		}
-		if err := f.load(cmd.Flags()); err != nil {
+		if err := a.loadForThisHost(cmd, &f); err != nil {
 			return err
 		}
 		f.c.Logger = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -64,14 +58,32 @@ It refuses a manager without which the cluster would have no quorum.`,
 	fl.BoolVarP(&o.Force, "force", "f", false, "reset even if the cluster loses its quorum or its only manager")
 	fl.BoolVar(&o.KeepData, "keep-data", false, "keep the data directory: the node comes back when the daemon starts")
 	fl.BoolVar(&o.Check, "check", false, "change nothing, and fail if the cluster needs this node; the daemon may run")
-	fl.StringVar(&f.config, "config", "", "YAML file of the daemon, for its directories")
 	fl.StringVar(&f.c.DataDir, "data-dir", "",
 		"directory for persistent state (default: that of the last daemon since boot, or /var/lib/swarmnet)")
-	fl.StringVar(&f.c.RunDir, "run-dir", "/run/swarmnet", "directory for runtime files")
 	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
-	fl.StringVar(&f.c.SocketPath, "socket", "", "socket of the local API (default RUN-DIR/swarmnet.sock)")
+	f.addPaths(fl)
 	addJSONFlag(cmd, &format)
 	return cmd
+}
+
+// addPaths adds the flags by which a subcommand finds the daemon of this host.
+func (f *daemonFlags) addPaths(fl *pflag.FlagSet) {
+	fl.StringVar(&f.config, "config", "", "YAML file of the daemon, for its directories")
+	fl.StringVar(&f.c.RunDir, "run-dir", "/run/swarmnet", "directory for runtime files")
+	fl.StringVar(&f.c.SocketPath, "socket", "", "socket of the local API (default RUN-DIR/swarmnet.sock)")
+}
+
+// loadForThisHost reads the configuration for a subcommand of `swarmnet daemon`. It refuses flags that would be
+// ignored, because the command would act on another daemon than the user means.
+func (a *app) loadForThisHost(cmd *cobra.Command, f *daemonFlags) error {
+	if cmd.Flags().Changed("host") || !strings.HasPrefix(a.host, "unix://") {
+		return usagef("`%s` acts on this host, not on %s: run it without --host and SWARMNET_HOST",
+			cmd.CommandPath(), a.host)
+	}
+	if cmd.Parent().Flags().NFlag() > 0 {
+		return usagef("the flags of `%s` come after the word %s", cmd.CommandPath(), cmd.Name())
+	}
+	return f.load(cmd.Flags())
 }
 
 func (a *app) printReset(r daemon.ResetResult) {

@@ -107,7 +107,19 @@ func Run(ctx context.Context, cfg Config) error {
 	if d.removed, err = loadRemoval(cfg.DataDir); err != nil {
 		d.log.Warn("cannot tell whether this node was removed from a cluster", "err", err)
 	}
+	asked := ctx.Done()
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer stop()
+		select {
+		case <-asked:
+			d.announceStop(ctx)
+		case <-ctx.Done():
+		}
+		return nil
+	})
 	if err := d.startHTTP(ctx, g); err != nil {
 		l.Close()
 		return err
@@ -227,6 +239,7 @@ func (d *daemon) localServer() *grpc.Server {
 	opts := rpcauth.Guard{Rules: rpcauth.API(), Audit: d.audit.Calls()}.Options()
 	s := grpc.NewServer(append(opts, grpc.Creds(newLocalCreds()), grpc.MaxRecvMsgSize(manager.MaxMessage))...)
 	pb.RegisterLocalServer(s, &localServer{d: d})
+	pb.RegisterHostServer(s, hostServer{d: d})
 	pb.RegisterImagesServer(s, imagesServer{d: d})
 	pb.RegisterRecoveryServer(s, recoveryServer{d: d})
 	ofManager := func(desc grpc.ServiceDesc, server func(*manager.Manager) any) {

@@ -132,7 +132,7 @@ func exampleScript(dir, line string) string {
 	line = regexp.MustCompile(`/opt/\S+|postgres`).ReplaceAllLiteralString(line, dir+"/program")
 	line = regexp.MustCompile(`/etc/\S+\.yaml`).ReplaceAllLiteralString(line, "daemon.yaml")
 	line = strings.ReplaceAll(line, "~/", dir+"/")
-	if strings.HasPrefix(line, "swarmnet daemon") {
+	if strings.HasPrefix(line, "swarmnet daemon") && line != "swarmnet daemon shutdown" {
 		line += " --data-dir $PWD/data"
 	}
 	switch {

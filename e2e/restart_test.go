@@ -151,14 +151,14 @@ func TestE2EDaemonAwayForLong(t *testing.T) {
 		if err := c.Stop("n2", kill); err != nil {
 			t.Fatal(err)
 		}
-		// Tasks start and stop only on other nodes. The managers regard n2 as down and replace its tasks.
+		// Tasks start and stop only on other nodes. The managers replace the tasks of n2 if its daemon was killed.
 		c.must("n1", "service", "create", "-d", "--name", "new", "--replicas", "2", "--network", "app", "--publish", "8082:80", "--", "swarmnet", "whoami")
 		c.must("n1", "service", "scale", "-d", "web=5")
 		c.must("n1", "service", "rm", "old")
 		labtest.Eventually(t, "the change to be made elsewhere", func() error {
 			n := 0
 			for _, r := range c.runningTasks("n1", "web") {
-				if r.Node != "n2" {
+				if r.Node != "n2" || !kill {
 					n++
 				}
 			}
