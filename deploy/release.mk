@@ -3,6 +3,7 @@ DIST      ?= dist
 ARCHS     ?= amd64 arm64
 PACKER    := .cache/release/release
 HOSTS     := .cache/hosts
+MACHINE   := $(HOSTS)/root/usr/bin/containerd
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 
 .PHONY: packages release test-deploy test-deploy-files e2e-hosts e2e-hosts-vm hosts-packages
@@ -29,11 +30,11 @@ test-deploy test-deploy-files:
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
 ONHOSTS = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 -timeout 40m ./e2e/hosts $(REPORT)
-e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(HOSTS)/root)
+e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE))
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
 # The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
-e2e-hosts-vm: build hosts-packages $(HOSTS)/root
+e2e-hosts-vm: build hosts-packages $(MACHINE)
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
 
@@ -41,10 +42,10 @@ hosts-packages:
 	$(MAKE) -s packages ARCHS=$$($(GO) env GOARCH) VERSION=v0.0.1 DIST=$(HOSTS)/packages/old
 	$(MAKE) -s packages ARCHS=$$($(GO) env GOARCH) VERSION=v0.0.2 DIST=$(HOSTS)/packages/new
 
-$(HOSTS)/root:
+$(MACHINE):
 	@[[ $$(id -u) == 0 ]] && hash mmdebstrap systemd-nspawn || \
 	  { echo "the systemd machines need root, mmdebstrap and systemd-container; SWARMNET_E2E=lab does not"; exit 1; }
-	rm -rf $@.tmp && mkdir -p $(HOSTS)
-	unshare --mount mmdebstrap --quiet --variant=apt --include=systemd-sysv,iproute2,kmod,nftables,sudo,rpm \
-	  bookworm $@.tmp </dev/null
-	mv $@.tmp $@
+	rm -rf $(HOSTS)/root $(HOSTS)/root.tmp && mkdir -p $(HOSTS)
+	unshare --mount mmdebstrap --quiet --variant=apt --include=systemd-sysv,iproute2,kmod,nftables,sudo,rpm,containerd \
+	  bookworm $(HOSTS)/root.tmp </dev/null
+	mv $(HOSTS)/root.tmp $(HOSTS)/root

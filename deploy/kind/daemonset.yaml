@@ -20,6 +20,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       priorityClassName: system-node-critical
+      terminationGracePeriodSeconds: 120 # more than the longest grace period of a task
       tolerations: [{operator: Exists}]
       containers:
         - name: daemon
@@ -31,6 +32,10 @@ spec:
             - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
           # Capabilities are not enough: /proc/sys is read-only in other containers.
           securityContext: {privileged: true}
+          # The tasks end with the pod, so they are drained and stopped first.
+          lifecycle:
+            preStop:
+              exec: {command: [swarmnet, daemon, shutdown]}
           readinessProbe:
             exec: {command: [swarmnet, cluster, info]}
             timeoutSeconds: 5

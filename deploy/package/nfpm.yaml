@@ -18,6 +18,9 @@ contents:
   - {dst: /usr/lib/cni, type: dir}
   - {src: /usr/bin/swarmnet, dst: /usr/lib/cni/swarmnet-cni, type: symlink}
   - {src: swarmnet.service, dst: /usr/lib/systemd/system/swarmnet.service}
+  - {src: swarmnet-shutdown.service, dst: /usr/lib/systemd/system/swarmnet-shutdown.service}
+  - {dst: /usr/lib/systemd/system/mount.d, type: dir}
+  - {src: swarmnet-mounts.conf, dst: /usr/lib/systemd/system/mount.d/swarmnet-mounts.conf}
   - {dst: /etc/swarmnet, type: dir}
   - {src: daemon.yaml, dst: /etc/swarmnet/daemon.yaml, type: "config|noreplace"}
   - {src: man/*, dst: /usr/share/man/man8/}

@@ -11,7 +11,7 @@ booted || exit 0
 
 systemctl daemon-reload
 if [ -f /etc/systemd/system/swarmnet.service ] || [ -e /usr/local/bin/swarmnet ]; then
-  echo "swarmnet: an installation by hand hides this package: delete /etc/systemd/system/swarmnet.service and" \
+  echo "swarmnet: an installation by hand hides this package: delete /etc/systemd/system/swarmnet*.service and" \
     "/usr/local/bin/swarmnet, then run: systemctl reenable swarmnet && systemctl restart swarmnet" >&2
 fi
 if [ -x /usr/sbin/policy-rc.d ]; then

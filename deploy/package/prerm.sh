@@ -4,11 +4,14 @@ remove) set -- --keep-data ;;
 0) set -- ;;
 *) exit 0 ;;
 esac
-[ ! -f /etc/swarmnet/daemon.yaml ] || set -- "$@" --config /etc/swarmnet/daemon.yaml
+config=
+[ ! -f /etc/swarmnet/daemon.yaml ] || config=/etc/swarmnet/daemon.yaml
+set -- "$@" --config="$config"
 
 if booted; then
   /usr/bin/swarmnet daemon reset --check "$@" >/dev/null
-  systemctl stop swarmnet.service
+  /usr/bin/swarmnet daemon shutdown --config="$config" >/dev/null || true # the reset ends what is left
+  systemctl stop swarmnet.service swarmnet-shutdown.service
   # A host on which swarmnet cannot work must still be able to remove it.
   /usr/bin/swarmnet daemon reset --force "$@" || echo "swarmnet: reboot this host to remove the rest" >&2
   systemctl reset-failed swarmnet.service 2>/dev/null || true

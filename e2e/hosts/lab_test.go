@@ -40,7 +40,7 @@ func (l labNodes) halt(node string, cut bool) error {
 	if cut {
 		return l.Kill(node)
 	}
-	return errors.Join(l.Stop(node, false), l.Kill(node))
+	return errors.Join(errorOf(l.run(node, "swarmnet daemon shutdown")), l.Stop(node, false), l.Kill(node))
 }
 
 func (l labNodes) addr(node string) string   { return l.Addr(node).String() }

@@ -33,6 +33,7 @@ func TestLifeOfHosts(t *testing.T) {
 	}{
 		{"four commands publish a service", site.fourCommands},
 		{"an upgrade fails no request", site.upgradeAll},
+		{"reboots in turn fail no request", site.rebootInTurn},
 		{"a node comes back after a reboot", func(s site) { s.offAndOn("n2", false, "n1", "n3") }},
 		{"a node comes back after a power cut", func(s site) { s.offAndOn("n1", true, "n2", "n3") }},
 		{"a purge keeps the quorum and leaves nothing", func(s site) { s.purgeAll(before) }},
@@ -99,16 +100,18 @@ func (s site) undisturbed(node string, do func()) {
 	}
 }
 
-func (s site) upgradeAll() {
+// flood sends requests to some nodes while do runs. None may fail. do gets a function that waits for further requests.
+func (s site) flood(nodes []string, do func(moreRequests func())) {
+	args := []string{"probe", "flood", "--timeout", "20s", "--parallel", "10", "--rate", "100"}
+	for _, node := range nodes {
+		args = append(args, s.url(node))
+	}
 	ctx, stop := context.WithCancel(s.t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
 	r, w := io.Pipe()
-	wg.Go(func() {
-		w.CloseWithError(s.client(ctx, w, "probe", "flood", "--timeout", "20s", "--parallel", "10", "--rate", "100",
-			s.url("n1"), s.url("n2"), s.url("n3")))
-	})
+	wg.Go(func() { w.CloseWithError(s.client(ctx, w, args...)) })
 	var latest atomic.Pointer[probe.Tallies]
 	latest.Store(&probe.Tallies{})
 	wg.Go(func() {
@@ -127,19 +130,25 @@ func (s site) upgradeAll() {
 		})
 	}
 	moreRequests()
-	for _, node := range three {
-		s.must(node, "swarmnet run -d --restart always -- swarmnet whoami")
-		s.undisturbed(node, func() {
-			check(s.t, s.upgrade(node))
-			s.awaitManagers(node, 3)
-			moreRequests()
-		})
-	}
+	do(moreRequests)
 	got := latest.Load()
 	s.t.Logf("%d requests over kept connections, %d over new ones", got.Kept.Requests, got.New.Requests)
 	if got.New.Failed+got.Kept.Failed > 0 {
 		s.t.Errorf("requests have failed: %+v", got)
 	}
+}
+
+func (s site) upgradeAll() {
+	s.flood(three, func(moreRequests func()) {
+		for _, node := range three {
+			s.must(node, "swarmnet run -d --restart always -- swarmnet whoami")
+			s.undisturbed(node, func() {
+				check(s.t, s.upgrade(node))
+				s.awaitManagers(node, 3)
+				moreRequests()
+			})
+		}
+	})
 }
 
 // offAndOn switches a node off and on. After a power cut, it stays off until the others have replaced its tasks.

@@ -59,6 +59,14 @@ func newNspawn(t *testing.T, nodes ...string) *nspawn {
 func (n *nspawn) addr(node string) string { return lab.Addr(node).String() }
 func (n *nspawn) boot(node string) error  { return n.bootKernel(node, "") }
 
+// path returns the path on this machine of a file on one that is on, or has never been.
+func (n *nspawn) path(node, file string) string {
+	if m, on := n.on[node]; on {
+		return filepath.Join(fmt.Sprintf("/proc/%d/root", m.process.Pid), n.dir, node, "root", file)
+	}
+	return filepath.Join(n.dir, node, "upper", file)
+}
+
 // bootKernel starts a machine. If kernel is the directory of an unpacked kernel package, the machine runs it in QEMU.
 func (n *nspawn) bootKernel(node, kernel string) error {
 	lan, err := os.Open(n.lan.Path())

@@ -23,7 +23,8 @@ func TestUnitAndDeb(t *testing.T) {
 	s, _ := systemdSite(t)
 	before := s.state("n1")
 	check(t, s.install("n1"))
-	s.must("n1", `test -z "$(systemd-analyze verify --man=no swarmnet.service 2>&1 | grep -v DelegateSubgroup)"
+	s.must("n1", `test -z "$(systemd-analyze verify --man=no swarmnet.service swarmnet-shutdown.service 2>&1 |
+			grep -v DelegateSubgroup)"
 		zgrep -q replicas /usr/share/man/man8/swarmnet-service-create.8.gz
 		bash -ec '. /usr/share/bash-completion/completions/swarmnet; complete -p swarmnet'
 		swarmnet cluster init; `+publish)
@@ -92,6 +93,7 @@ func TestDebiansKernel(t *testing.T) {
 		t.Skip("long: make e2e-hosts-vm runs it")
 	}
 	s, n := systemdSite(t)
+	writeImage(t, n.path("n2", "/root/image.tar"))
 	check(t, n.bootKernel("n2", kernel))
 	check(t, s.install("n1"))
 	s.must("n1", "swarmnet cluster init --node-down-after 5m; "+publish) // an emulated daemon restarts slowly
@@ -110,4 +112,15 @@ func TestDebiansKernel(t *testing.T) {
 	})
 	s.must("n2", "dpkg --purge swarmnet")
 	s.unchanged("n2", before)
+
+	// runc enables all controllers in the unit's cgroup. The daemon must be able to start there again.
+	s.must("n2", "systemctl start containerd; dpkg -i /packages/new/*.deb")
+	s.await("n2", "swarmnet image load -i /root/image.tar")
+	s.must("n2", "swarmnet run -d --name box --dns 192.0.2.254 --memory 64m --image localhost/box:1 -- sleep 10000; "+
+		limited)
+	s.undisturbed("n2", func() {
+		s.must("n2", "systemctl restart swarmnet; swarmnet exec box true")
+		s.await("n2", limited)
+	})
+	s.must("n2", "swarmnet rm -f box; ! "+limited)
 }

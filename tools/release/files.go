@@ -32,7 +32,8 @@ func readFiles(stage, arch string) (files, error) {
 		return err
 	})
 	return f, errors.Join(err, f.add(filepath.Join(stage, arch), program), f.add(".", "LICENSE"),
-		f.add("deploy", "swarmnet.service", "prometheus/alerts.yml", "prometheus/prometheus.yml", "grafana/swarmnet.json"))
+		f.add("deploy", "swarmnet.service", "swarmnet-shutdown.service", "swarmnet-mounts.conf"),
+		f.add("deploy", "prometheus/alerts.yml", "prometheus/prometheus.yml", "grafana/swarmnet.json"))
 }
 
 func (f files) add(dir string, names ...string) (err error) {

@@ -36,7 +36,9 @@ func (b build) pack(w io.Writer, format string, packager nfpm.Packager) error {
 	defer os.RemoveAll(dir)
 
 	f := maps.Clone(b.files)
-	f["swarmnet.service"] = bytes.ReplaceAll(f["swarmnet.service"], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
+	for _, unit := range []string{"swarmnet.service", "swarmnet-shutdown.service"} {
+		f[unit] = bytes.ReplaceAll(f[unit], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
+	}
 	if err := f.add(packageDir, "common.sh"); err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ if [ ! -d "$root/packages" ]; then
   tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
   rm -f "$root/etc/resolv.conf" && : >"$root/etc/resolv.conf"
   systemctl --quiet --root="$root" enable test-network.service test-shell.socket
+  systemctl --quiet --root="$root" disable containerd.service
   # Most of these would act on the kernel, which may be this machine's.
   systemctl --quiet --root="$root" mask systemd-sysctl systemd-modules-load systemd-binfmt systemd-pstore modprobe@ \
     dev-hugepages.mount timers.target getty.target
@@ -49,7 +50,11 @@ switch ip link delete "$NODE" 2>/dev/null || true # of the last boot
 ip link add eth0 address "$mac" type veth peer name "$NODE" netns /proc/self/fd/3
 switch ip link set "$NODE" master br0 up
 echo 0 >/proc/sys/net/ipv4/ip_forward # a new namespace has this machine's value
+# The layers of images cannot lie on an overlay. runc needs bpf(2) and a keyring for each container.
+mkdir -p "$DIR/containerd" "$root/var/lib/containerd"
+mount --bind "$DIR/containerd" "$root/var/lib/containerd"
 # Of /proc/sys, the machine can write only the settings of its own network namespace.
 SYSTEMD_NSPAWN_API_VFS_WRITABLE=network exec systemd-nspawn --quiet --register=no --keep-unit --settings=no \
   --machine="$NODE" --directory="$root" --capability=CAP_NET_ADMIN,CAP_NET_BROADCAST --resolv-conf=off --timezone=off \
+  --system-call-filter='bpf @keyring' \
   --drop-capability=CAP_AUDIT_CONTROL --link-journal=no --console=read-only --boot -- --show-status=error 3<&-
