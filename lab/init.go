@@ -97,6 +97,17 @@ func segmentUnderlay() error {
 	return links.segment(underlayDevice, 1)
 }
 
+// signalAll sends a signal to all other processes of the node.
+func signalAll(sig syscall.Signal) error {
+	if os.Getpid() != 1 { // in any other pid namespace, it would reach the processes of the machine
+		return errors.New("this process is not the pid 1 of a node")
+	}
+	if err := syscall.Kill(-1, sig); !errors.Is(err, syscall.ESRCH) {
+		return err
+	}
+	return nil
+}
+
 func (n *nodeInit) handle(c channel) {
 	var q request
 	files, err := c.receive(&q)
@@ -113,6 +124,8 @@ func (n *nodeInit) handle(c channel) {
 	case "daemon-stop":
 		err = n.stopDaemon(q.Signal)
 	case "daemon-status":
+	case "signal-all":
+		err = signalAll(q.Signal)
 	case "segment":
 		err = segmentUnderlay()
 	default:

@@ -205,6 +205,45 @@ func TestLabCutHealKillStart(t *testing.T) {
 	whoami(t, l, "n2")
 }
 
+func TestLabPowerCutLeavesConnectionsHanging(t *testing.T) {
+	t.Parallel()
+	l := up(t, 2)
+	whoami(t, l, "n2")
+	labtest.Eventually(t, "n2 to answer", func() error { return reach(t, l, "n1", "n2") })
+	hold := fmt.Sprintf("exec 3<>/dev/tcp/%s/80; setsid sleep 1000 >/dev/null 2>&1 &", lab.Addr("n2"))
+	sh(t, l, lab.Outside, "bash -c '"+hold+"'")
+	if err := l.Kill("n2"); err != nil {
+		t.Fatal(err)
+	}
+	const established = "01"
+	if got := sh(t, l, lab.Outside, "cat /proc/net/tcp"); !strings.Contains(got, ":0050 "+established) {
+		t.Errorf("the client has heard of the power cut:\n%s", got)
+	}
+}
+
+func TestLabStallAndResume(t *testing.T) {
+	t.Parallel()
+	l := up(t, 2)
+	whoami(t, l, "n2")
+	labtest.Eventually(t, "n2 to answer", func() error { return reach(t, l, "n1", "n2") })
+	if err := l.Stall("n2"); err != nil {
+		t.Fatal(err)
+	}
+	labtest.Eventually(t, "the server to stop", func() error {
+		if got := sh(t, l, "n2", "cat /proc/[0-9]*/stat 2>&1 || true"); !strings.Contains(got, "(swarmnet) T") {
+			return errors.New(got)
+		}
+		return nil
+	})
+	if nodes, err := l.Nodes(); err != nil || !nodes[1].Cut {
+		t.Errorf("the kernel of a stalled node still answers: %+v, %v", nodes, err)
+	}
+	if err := l.Resume("n2"); err != nil {
+		t.Fatal(err)
+	}
+	labtest.Eventually(t, "the same server to answer", func() error { return reach(t, l, "n1", "n2") })
+}
+
 func TestLabIPv6(t *testing.T) {
 	t.Parallel()
 	l := up(t, 2)

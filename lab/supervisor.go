@@ -290,6 +290,8 @@ func (s *supervisor) kill(name string, n *node) error {
 	if !n.on() {
 		return fmt.Errorf("%s is off already", name)
 	}
+	// The node leaves the switch first, because the kernel sends a FIN or RST for each socket of a killed process.
+	unplugged := s.links.setMaster(name, "")
 	if err := s.children.signal(n.pid, syscall.SIGKILL, false); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
@@ -300,7 +302,7 @@ func (s *supervisor) kill(name string, n *node) error {
 	}
 	n.pid = 0
 	// The link goes at once, because the kernel deletes the namespace with a delay.
-	return errors.Join(s.links.remove(name), removeCgroups(cgroup.Own(), s.Dir, name))
+	return errors.Join(unplugged, s.links.remove(name), removeCgroups(cgroup.Own(), s.Dir, name))
 }
 
 // connect adds a node's port to the underlay switch or removes it. The node's interface keeps its carrier, so the

@@ -19,8 +19,26 @@ func (l *Lab) supervisor(op, node string) error {
 	return err
 }
 
-// Kill simulates a power failure of a node: its daemon and workloads end at once.
+// Kill simulates a power failure of a node: its daemon and workloads end at once. No packet leaves it any more, so
+// its connections hang at the other end.
 func (l *Lab) Kill(node string) error { return l.supervisor("kill", node) }
+
+// Stall freezes a node like a paused virtual machine: its processes stop, and its link is cut. Its clocks go on.
+func (l *Lab) Stall(node string) error {
+	if _, err := l.init(node, request{Op: "signal-all", Signal: syscall.SIGSTOP}); err != nil {
+		return err
+	}
+	return l.Cut(node)
+}
+
+// Resume ends a stall. It heals the node's link, even if that was cut before the stall.
+func (l *Lab) Resume(node string) error {
+	if err := l.supervisor("heal", node); err != nil {
+		return err
+	}
+	_, err := l.init(node, request{Op: "signal-all", Signal: syscall.SIGCONT})
+	return err
+}
 
 // Cut drops all packets on a node's underlay link. The node gets no event.
 func (l *Lab) Cut(node string) error { return l.supervisor("cut", node) }

@@ -19,7 +19,7 @@ type request struct {
 	Argv []string `json:",omitempty"`
 	Env  []string `json:",omitempty"`
 	Dir  string   `json:",omitempty"`
-	// For signal and daemon-stop:
+	// For signal, signal-all and daemon-stop:
 	Signal syscall.Signal `json:",omitempty"`
 	// For daemon-start:
 	Args   []string `json:",omitempty"`
