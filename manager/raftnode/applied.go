@@ -95,10 +95,12 @@ func (c *core) restored(m snap.Meta) error {
 const mostLog = 64 << 20
 
 // snapshotDue reports whether a snapshot is due. The entries since the last one stay in memory. They may become as
-// large as that snapshot, so that a large state is not rewritten after every few changes.
+// large as that snapshot, so that a large state is not rewritten after every few changes. The log can grow far
+// beyond that while a snapshot is being written. Further snapshots then shorten it, because each start reads all of it.
 func (c *core) snapshotDue() bool {
 	most := max(c.cfg.SnapshotBytes, min(c.imageSize, mostLog))
-	return c.applied > c.storage.snapIndex() && (c.applied-c.storage.snapIndex() >= c.cfg.SnapshotEvery || c.bytes >= most)
+	last := c.storage.snapIndex()
+	return c.applied > last && (c.applied-last >= c.cfg.SnapshotEvery || c.bytes >= most || c.storage.size() > 3*most)
 }
 
 // meta describes a snapshot of the current state.

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
@@ -45,5 +46,39 @@ func TestCommitIsNotSynced(t *testing.T) {
 		if got := len(g.nodes[id].state.Items); got != entries {
 			t.Errorf("member %d has %d of %d entries after all lost power", id, got, entries)
 		}
+	}
+}
+
+// TestLogIsShortenedAfterASlowSnapshot applies many entries while a snapshot waits to be written. They must not stay in
+// memory, and in the log that each start reads, until the regular snapshots come.
+func TestLogIsShortenedAfterASlowSnapshot(t *testing.T) {
+	const most = 1000 // bytes
+	g := newGroup(t)
+	g.grow(1)
+	n := g.nodes[1].node
+	n.core.cfg.SnapshotBytes = most
+	large := strings.Repeat("x", most)
+	for range 20 {
+		g.propose(1, large)
+		for range 5 {
+			for _, step := range []func() (bool, error){n.stepRaft, n.stepLog, n.stepApply} {
+				if _, err := step(); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	if got := len(g.nodes[1].state.Items); got != 20 {
+		t.Fatalf("%d entries were applied", got)
+	}
+	g.nodes[1].state.Items = nil // the state is small; only its log is large
+	g.nodes[1].state.Seen = map[string]int{}
+	for range 3 {
+		g.stabilize()
+		g.propose(1, "small")
+	}
+	g.stabilize()
+	if size := dataSize(n.storage.entries); size > most || size != n.storage.size() {
+		t.Errorf("the log has %d bytes, and counts %d", size, n.storage.size())
 	}
 }

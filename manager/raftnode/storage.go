@@ -21,6 +21,7 @@ type storage struct {
 	hard    *pb.HardState
 	base    wal.Pointer // the entry before the first
 	entries []*pb.Entry
+	bytes   uint64 // of the entries' data
 	snap    snap.Meta
 	// confIndex is the index of the last applied membership change. An older snapshot would not contain the member that
 	// receives it.
@@ -44,6 +45,7 @@ func newStorage(rec *wal.Recovered, meta snap.Meta) *storage {
 		first := s.entries[0].GetIndex()
 		s.entries = s.entries[min(uint64(len(s.entries)), s.base.Index+1-first):]
 	}
+	s.bytes = dataSize(s.entries)
 	if h := rec.Hard; h != (wal.HardState{}) || meta.Index > 0 {
 		commit := max(h.Commit, meta.Index)
 		term := max(h.Term, meta.Term)
@@ -144,9 +146,11 @@ func (s *storage) append(es []*pb.Entry) error {
 		return fmt.Errorf("entry %d comes after entry %d", es[0].GetIndex(), s.last())
 	}
 	if at < uint64(len(s.entries)) {
+		s.bytes -= dataSize(s.entries[at:])
 		s.entries = s.entries[:at:at] // forces a copy, because raft may still use the old entries
 	}
 	s.entries = append(s.entries, es...)
+	s.bytes += dataSize(es)
 	return nil
 }
 
@@ -154,7 +158,7 @@ func (s *storage) append(es []*pb.Entry) error {
 func (s *storage) install(m snap.Meta) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.snap, s.entries = m, nil
+	s.snap, s.entries, s.bytes = m, nil, 0
 	s.base = wal.Pointer{Index: m.Index, Term: m.Term}
 }
 
@@ -168,6 +172,7 @@ func (s *storage) setSnapshot(m snap.Meta, older uint64) {
 	}
 	n := older - s.base.Index
 	term := s.entries[n-1].GetTerm()
+	s.bytes -= dataSize(s.entries[:n])
 	s.entries = slices.Clone(s.entries[n:])
 	s.base = wal.Pointer{Index: older, Term: term}
 }
@@ -191,4 +196,18 @@ func (s *storage) snapIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.snap.Index
+}
+
+// size returns the bytes of the entries in memory.
+func (s *storage) size() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bytes
+}
+
+func dataSize(es []*pb.Entry) (bytes uint64) {
+	for _, e := range es {
+		bytes += uint64(len(e.GetData()))
+	}
+	return bytes
 }
