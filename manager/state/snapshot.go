@@ -31,6 +31,7 @@ type itemWriter struct {
 	items uint64
 	buf   []byte
 	err   error
+	specs sharedSpecs
 }
 
 func (w *itemWriter) item(m *pb.SnapshotItem) {
@@ -38,6 +39,9 @@ func (w *itemWriter) item(m *pb.SnapshotItem) {
 		return
 	}
 	w.items++
+	if t := m.GetTask(); t != nil {
+		w.specs.omit(t)
+	}
 	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(w.buf[:0], m)
 	if err != nil {
 		w.err = err
@@ -58,7 +62,7 @@ func (w *itemWriter) write(b []byte) {
 
 func (i snapshot) WriteTo(out io.Writer) (int64, error) {
 	s := i.s
-	w := &itemWriter{w: bufio.NewWriterSize(out, 64<<10)}
+	w := &itemWriter{w: bufio.NewWriterSize(out, 64<<10), specs: newSharedSpecs(s)}
 	w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Header{Header: &pb.SnapshotHeader{
 		Version: s.Level(), Revision: s.revision, NextRaftId: s.nextRaftID, Entries: s.lastSeq}}})
 	for _, k := range kinds {
@@ -98,7 +102,7 @@ func Restore(r io.Reader) (*State, error) {
 
 func restore(r *bufio.Reader) (*State, error) {
 	l := loader{s: New()}
-	l.x = tx{s: l.s, draft: true}
+	l.x, l.specs = tx{s: l.s, draft: true}, newSharedSpecs(l.s)
 	var buf []byte
 	for !l.done {
 		size, err := binary.ReadUvarint(r)
@@ -134,6 +138,7 @@ func restore(r *bufio.Reader) (*State, error) {
 type loader struct {
 	s     *State
 	x     tx
+	specs sharedSpecs
 	items uint64
 	done  bool
 }
@@ -147,7 +152,11 @@ func (l *loader) item(m *pb.SnapshotItem) error {
 	if f := item.WhichOneof(item.Descriptor().Oneofs().Get(0)); f != nil {
 		for _, k := range kinds {
 			if _, message := k.types(); message == f.Message() {
-				return k.load(&l.x, item.Get(f).Message().Interface())
+				store := func() error { return k.load(&l.x, item.Get(f).Message().Interface()) }
+				if t := m.GetTask(); t != nil {
+					return l.specs.load(t, store)
+				}
+				return store()
 			}
 		}
 	}

@@ -1,0 +1,83 @@
+package state
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// sharedSpecs follows the tasks of a snapshot in their order, so that each spec is stored once. From SlotLevel on, a
+// task without a spec has that of the first task with the same service and spec version. That first task has its
+// service's. Tasks that are read from a snapshot of any level share the memory of equal specs.
+type sharedSpecs struct {
+	s     *State
+	first map[specVersion]*swarmnet.Task
+}
+
+type specVersion struct {
+	service swarmnet.ServiceID
+	version uint64
+}
+
+func newSharedSpecs(s *State) sharedSpecs {
+	return sharedSpecs{s, map[specVersion]*swarmnet.Task{}}
+}
+
+// model returns the task from which m takes a missing spec, or nil.
+func (p sharedSpecs) model(m *pb.Task) *swarmnet.Task {
+	id := swarmnet.ServiceID(m.GetService())
+	if t := p.first[specVersion{id, m.GetSpecVersion()}]; t != nil {
+		return t
+	}
+	if v, ok := p.s.Service(id); ok {
+		return &swarmnet.Task{Spec: v.Spec.Task, Networks: v.Spec.Networks, Ports: v.Ports}
+	}
+	return nil
+}
+
+// pass returns the stored task of m, and notes it as a model if it is the first of its spec version.
+func (p sharedSpecs) pass(m *pb.Task) *swarmnet.Task {
+	it, _ := p.s.tasks.get(m.GetId())
+	if key := (specVersion{it.v.Service, it.v.SpecVersion}); key.service != "" && p.first[key] == nil {
+		p.first[key] = &it.v
+	}
+	return &it.v
+}
+
+// omit clears the spec of a task that is being written, if the reader can complete it.
+func (p sharedSpecs) omit(m *pb.Task) {
+	model := p.model(m)
+	if t := p.pass(m); model != nil && p.s.Level() >= swarmnet.SlotLevel && reflect.DeepEqual(&t.Spec, &model.Spec) {
+		m.Spec = nil
+	}
+}
+
+// load completes a task that was read, and calls store to add it to the State.
+func (p sharedSpecs) load(m *pb.Task, store func() error) error {
+	model := p.model(m)
+	if model != nil && m.Spec == nil {
+		m.Spec = wire.TaskSpecToProto(model.Spec) // the hash covers the whole task
+	}
+	if err := store(); err != nil {
+		return err
+	}
+	t := p.pass(m)
+	if model == nil {
+		return nil
+	}
+	if reflect.DeepEqual(&t.Spec, &model.Spec) {
+		t.Spec = model.Spec
+	}
+	if reflect.DeepEqual(t.Networks, model.Networks) {
+		t.Networks = model.Networks
+	}
+	if v, _ := p.s.Service(t.Service); len(t.Ports) > 0 && slices.Equal(t.Ports, v.Ports) {
+		t.Ports = v.Ports
+	} else if len(t.Ports) > 0 && slices.Equal(t.Ports, model.Ports) {
+		t.Ports = model.Ports
+	}
+	return nil
+}
