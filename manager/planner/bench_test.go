@@ -36,7 +36,7 @@ func BenchmarkPlanNew(b *testing.B) {
 	c := big(b, 100, 100, 50)
 	b.ReportAllocs()
 	for b.Loop() {
-		if r := Run(c.s, c.now, c.leaderSince); len(r.Commands) < 30_000 || !r.Complete {
+		if r := Run(c.s, c.now, c.leaderSince); len(r.Commands) < commands {
 			b.Fatalf("%d commands", len(r.Commands))
 		}
 	}

@@ -5,20 +5,24 @@ package planner
 import (
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/allocator"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// rounds limits the number of passes over one state. Remaining work is planned from the next state.
-const rounds = 16
+// These constants bound one plan. Remaining work is planned from the next state.
+const (
+	rounds   = 16   // passes over one state
+	commands = 4096 // see Draft.Bound
+)
 
 // Result contains the commands to propose now.
 type Result struct {
 	Commands []state.Command
 	Next     time.Time // when to plan again even if the state does not change; zero if this is not necessary
-	// Complete is false if the rounds were not enough. Plan again at once.
+	// Complete is false if the plan has reached its bounds. Plan again at once.
 	Complete bool
 }
 
@@ -27,11 +31,21 @@ type Result struct {
 // If leaderSince is zero, only the length of an absence counts.
 func Run(s *state.State, now, leaderSince time.Time) Result {
 	d := state.NewDraft(s, now)
+	d.Bound(commands, limits.MaxTasks)
 	for range rounds {
 		before := len(d.Commands())
-		next := earlier(orchestrator.Run(d, leaderSince), allocator.Run(d))
+		next := orchestrator.Run(d, leaderSince)
+		if !d.Full() {
+			next = earlier(next, allocator.Run(d))
+		}
+		if d.Full() {
+			break
+		}
 		scheduler.Run(d)
 		endRootRotation(d)
+		if d.Full() {
+			break
+		}
 		if len(d.Commands()) == before {
 			return Result{Commands: d.Commands(), Next: next, Complete: true}
 		}

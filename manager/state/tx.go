@@ -22,6 +22,7 @@ type tx struct {
 	m Meta
 	// draft skips the hash and the changes, because planners do not need them.
 	draft   bool
+	bound   bound
 	begun   bool // the current command has changed something
 	result  Result
 	changes []Change
@@ -45,8 +46,15 @@ func (x *tx) do(c Command) Result {
 		r.Err = reject(FailedPrecondition, "there is no cluster yet: run swarmnet cluster init")
 	case x.s.revoked(x.m.Origin):
 		r.Err = reject(FailedPrecondition, "the caller's certificate was revoked")
+	case x.bound.full:
+		r.Err = errFull
+	case x.bound.tooManyTasks(x.s, c):
+		r.Err = errTasks
 	default:
 		r.Err = c.apply(x)
+	}
+	if x.begun {
+		x.bound.count(c)
 	}
 	r.Revision, r.Changed = x.s.revision, x.begun
 	return *r

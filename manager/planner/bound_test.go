@@ -1,0 +1,33 @@
+package planner
+
+import (
+	"testing"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+func TestLargePlanComesInParts(t *testing.T) {
+	const replicas = commands + 100
+	c := big(t, 1, replicas, 2)
+	for plans := 1; ; plans++ {
+		r := Run(c.s, c.now, c.leaderSince)
+		if len(r.Commands) > 2*commands || plans > 10 {
+			t.Fatalf("plan %d has %d commands", plans, len(r.Commands))
+		}
+		if _, err := c.propose(r.Commands...); err != nil {
+			t.Fatal(err)
+		}
+		if r.Complete {
+			break
+		}
+	}
+	assigned := 0
+	for task := range c.s.Tasks() {
+		if task.Status.State == swarmnet.TaskAssigned {
+			assigned++
+		}
+	}
+	if assigned != replicas || c.s.TaskCount() != replicas {
+		t.Errorf("after a complete plan, %d of %d tasks have a node, want %d", assigned, c.s.TaskCount(), replicas)
+	}
+}
