@@ -59,6 +59,14 @@ func (c cluster) must(node string, args ...string) string {
 	return out
 }
 
+// succeeds ends the test if a step of the lab has failed.
+func (c cluster) succeeds(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 // refused runs a swarmnet command on a node. The command must fail with this exit status and print one line to stderr
 // that contains every piece.
 func (c cluster) refused(node string, status int, pieces []string, args ...string) {

@@ -52,15 +52,21 @@ type Backend interface {
 // Server implements the Control service.
 type Server struct {
 	pb.UnimplementedControlServer
-	b     Backend
-	kept  keptStates
-	newer func(protoreflect.FieldDescriptor) bool // isNewer, except in tests
+	b      Backend
+	kept   keptStates
+	budget budget
+	newer  func(protoreflect.FieldDescriptor) bool // isNewer, except in tests
 }
 
 func New(b Backend) *Server { return &Server{b: b, newer: isNewer} }
 
 // write proposes one command and returns the resulting state.
 func (s *Server) write(ctx context.Context, cmd state.Command) (*state.State, state.Result, error) {
+	done, err := s.budget.reserve(s.b.View, cmd)
+	if err != nil {
+		return nil, state.Result{}, err
+	}
+	defer done()
 	results, err := s.b.Propose(ctx, actor(ctx), cmd)
 	if err != nil {
 		return nil, state.Result{}, err

@@ -16,7 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// maxSpec limits the size of a service's spec, because every task has a copy.
+// maxSpec limits the size of a service's spec, because a node gets a copy for each task.
 const maxSpec = 128 << 10 // bytes
 
 // serviceSpec decodes a complete spec, and replaces references to networks by their ids. old is the current spec, or nil

@@ -2,6 +2,7 @@ package controlapi
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -20,9 +22,24 @@ func serviceToProto(v *state.State) func(swarmnet.Service) *pb.Service {
 	nodes := slices.Collect(v.Nodes())
 	return func(s swarmnet.Service) *pb.Service {
 		m := wire.ServiceToProto(s)
-		m.Status = wire.ServiceStatusToProto(orchestrator.Status(s, slices.Collect(v.TasksByService(s.ID)), nodes))
+		st := orchestrator.Status(s, tasksOf(v, s.ID), nodes)
+		if !st.Converged && v.TaskCount() >= limits.MaxTasks {
+			st.Problems = append(st.Problems, swarmnet.ServiceProblem{Reason: fmt.Sprintf(
+				"the cluster has %d tasks, and begins no slot from %d on: scale down or remove services",
+				v.TaskCount(), limits.MaxTasks)})
+		}
+		m.Status = wire.ServiceStatusToProto(st)
 		return m
 	}
+}
+
+// tasksOf counts the tasks of a service before it copies them, because a growing slice takes five times the memory.
+func tasksOf(v *state.State, id swarmnet.ServiceID) []swarmnet.Task {
+	n := 0
+	for range v.TasksByService(id) {
+		n++
+	}
+	return slices.AppendSeq(make([]swarmnet.Task, 0, n), v.TasksByService(id))
 }
 
 const (

@@ -1,0 +1,76 @@
+package e2e
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+func TestE2EAboveTheBudgetIsRefused(t *testing.T) {
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
+	create := "service create -d --name big --constraint node.hostname==none --replicas "
+	large := " --env K=" + strings.Repeat("x", 100_000)
+	figure := []string{"MiB of each manager's memory", "its budget is 320 MiB"}
+	c.refused("n1", 1, figure, strings.Fields(create+"100000 -- true")...)
+	c.refused("n1", 1, figure, strings.Fields(create+"5000"+large+" -- true")...)
+	c.must("n1", strings.Fields(create+"5"+large+" -- true")...)
+	c.refused("n1", 1, figure, "service", "scale", "-d", "big=5000")
+	c.printsSoon("0/5", "service", "ls")
+}
+
+// TestE2EFullBudgetFits fills the budget with tasks and their history, and restarts the manager. No node takes them.
+func TestE2EFullBudgetFits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
+	for _, size := range []struct{ replicas, env int }{{5600, 1}, {720, 100_000}} {
+		t.Run(fmt.Sprint(size.replicas), func(t *testing.T) {
+			c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
+			c.must("n1", "network", "create", "-d", "overlay", "--subnet", "10.64.0.0/15", "app")
+			c.must("n1", strings.Fields(fmt.Sprintf("service create -d --name big --network app --replicas %d "+
+				"--constraint node.hostname==none --update-parallelism 0 --env K=%s -- true",
+				size.replicas, strings.Repeat("x", size.env)))...)
+			c.refused("n1", 1, []string{"budget"}, "service", "scale", "-d", fmt.Sprint("big=", size.replicas*11/10))
+			if t.Failed() {
+				return
+			}
+			const history = 5
+			for round := range 1 + history {
+				if round > 0 {
+					c.must("n1", "service", "update", "-d", "--force", "big")
+				}
+				labtest.Eventually(t, "the tasks to be stored", func() error {
+					out, err := c.Swarmnet(t.Context(), "n1", "service", "ps", "-q", "big")
+					if got := len(strings.Fields(out)); got != size.replicas*(round+1) {
+						return fmt.Errorf("%d tasks in round %d, %v", got, round, err)
+					}
+					return nil
+				})
+			}
+			c.peakBelow(512)
+			c.succeeds(c.Stop("n1", true))
+			c.startDaemon("n1")
+			c.mustSoon("n1", "service", "rm", "big")
+			c.mustSoon("n1", "network", "rm", "app") // after the last task
+			c.peakBelow(512)
+		})
+	}
+}
+
+// peakBelow checks the most memory that the daemon of n1 has had since its start.
+func (c cluster) peakBelow(mebibytes int) {
+	c.t.Helper()
+	nodes, err := c.Nodes()
+	c.succeeds(err)
+	out := c.administer("n1", fmt.Sprintf("awk '/VmHWM/ { printf $2 }' /proc/%d/status", nodes[0].Daemon.PID))
+	kibibytes, err := strconv.Atoi(out)
+	c.succeeds(err)
+	if c.t.Logf("peak: %d MiB", kibibytes>>10); kibibytes>>10 >= mebibytes {
+		c.t.Errorf("the manager has needed %d MiB or more", mebibytes)
+	}
+}

@@ -1,0 +1,100 @@
+package controlapi
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+func serviceOf(name string, replicas uint32, envBytes int) swarmnet.Service {
+	task := swarmnet.TaskSpec{Command: []string{"x"}, Env: []string{"K=" + strings.Repeat("x", envBytes)}}
+	return swarmnet.Service{
+		ID:   swarmnet.ServiceID(swarmnet.DeriveID(name)),
+		Spec: swarmnet.ServiceSpec{Name: name, Replicas: replicas, Task: task},
+	}
+}
+
+func create(v swarmnet.Service) state.Command { return state.CreateService{Service: v} }
+func update(v swarmnet.Service) state.Command { return state.UpdateService{ID: v.ID, Spec: v.Spec} }
+
+func history(tasks uint32) state.Command {
+	spec := swarmnet.DefaultClusterSpec()
+	spec.TaskHistory = tasks
+	return state.UpdateCluster{Spec: spec}
+}
+
+// stateOf returns a cluster of 1,000 nodes after commands that no budget has checked.
+func stateOf(t *testing.T, cmds ...state.Command) *state.State {
+	d := state.NewDraft(state.New(), time.Unix(1000, 0))
+	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: swarmnet.DefaultClusterSpec()}
+	all := []state.Command{state.CreateCluster{Cluster: cluster}}
+	for i := range 1000 {
+		all = append(all, state.CreateNode{Node: swarmnet.Node{ID: swarmnet.NodeID(swarmnet.DeriveID(fmt.Sprint(i)))}})
+	}
+	for _, c := range append(all, cmds...) {
+		if r := d.Do(c); r.Err != nil {
+			t.Fatal(r.Err)
+		}
+	}
+	return d.View()
+}
+
+func TestBudget(t *testing.T) {
+	global := serviceOf("global", 0, 100_000)
+	global.Spec.Mode = swarmnet.Global
+	attempts := serviceOf("attempts", 100_000, 0)
+	attempts.Spec.Task.Restart.MaxAttempts = math.MaxUint32
+	half, huge := create(serviceOf("a", 5000, 0)), create(serviceOf("a", 100_000, 10_000))
+	large := create(serviceOf("a", 1, 100_000))
+	for _, c := range []struct {
+		name    string
+		stored  []state.Command
+		cmd     state.Command
+		refused bool
+	}{
+		{"many small replicas", nil, create(serviceOf("a", 100_000, 0)), true},
+		{"large replicas", nil, create(serviceOf("a", 5000, 100_000)), true},
+		{"a large global service", nil, create(global), true},
+		{"attempts that are kept as history", nil, create(attempts), true},
+		{"one service", nil, half, false},
+		{"two of them", []state.Command{half}, create(serviceOf("b", 5000, 0)), true},
+		{"two without history", []state.Command{history(0), half}, create(serviceOf("b", 5000, 0)), false},
+		{"more history", []state.Command{half}, history(50), true},
+		{"a larger spec", []state.Command{half}, update(serviceOf("a", 5000, 100_000)), true},
+		{"replicas that a rollback enlarges", []state.Command{large}, update(serviceOf("a", 5000, 0)), true},
+		{"above it: fewer replicas", []state.Command{huge}, update(serviceOf("a", 99_999, 10_000)), false},
+		{"above it: a smaller spec", []state.Command{huge}, update(serviceOf("a", 100_000, 0)), false},
+		{"above it: a few more bytes", []state.Command{huge}, update(serviceOf("a", 100_000, 10_005)), false},
+		{"above it: less history", []state.Command{huge}, history(4), false},
+		{"above it: another service", []state.Command{huge}, create(serviceOf("b", 1, 0)), true},
+		{"after a removal", []state.Command{huge, state.RemoveService{ID: serviceOf("a", 0, 0).ID}}, half, false},
+	} {
+		v := stateOf(t, c.stored...)
+		_, err := new(budget).reserve(func() *state.State { return v }, c.cmd)
+		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "its budget is 320 MiB") {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestBudgetCountsRequestsInFlight(t *testing.T) {
+	v := stateOf(t)
+	view := func() *state.State { return v }
+	var b budget
+	done, err := b.reserve(view, create(serviceOf("a", 5000, 0)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.reserve(view, create(serviceOf("b", 5000, 0))); err == nil {
+		t.Error("two requests at once exceed the budget")
+	}
+	done()
+	if _, err := b.reserve(view, create(serviceOf("b", 5000, 0))); err != nil {
+		t.Errorf("a request that has failed still counts: %v", err)
+	}
+}
