@@ -20,10 +20,11 @@ import (
 // does.
 const chaosFor = 100 * time.Second
 
-// TestE2EChaos takes random steps on a lab under load: it powers nodes off, cuts and heals their links, stops
-// daemons, deletes rules and devices, and creates, scales, updates and removes services. Now and then it repairs
-// everything and pauses. Then every node must agree with its desired state, every name, virtual address and published
-// port must answer on every node, and nothing may be left of removed objects.
+// TestE2EChaos takes random steps on a lab under load: it powers nodes off, stalls and drains them, cuts their links,
+// stops daemons, deletes rules and devices, creates, scales, updates and removes services, and restores backups. Now
+// and then it repairs everything and pauses. Then every node must agree with its desired state, every name, virtual
+// address and published port must answer on every node, and nothing may be left of removed objects. chaosdata_test.go
+// has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
@@ -35,6 +36,9 @@ func TestE2EChaos(t *testing.T) {
 			c.step()
 		}
 		c.quiet()
+		if c.rand.IntN(4) == 0 {
+			c.restore()
+		}
 	}
 	c.clear()
 	t.Logf("%d steps, %d quiet moments; of %s", c.steps, c.moments, c.loads())
@@ -75,20 +79,15 @@ type chaos struct {
 	made     int
 	// ails is the node with a fault, if any. Only one node has a fault at a time, so that the others keep a quorum.
 	ails string
-	how  ailment
+	how  outage
+	cure func()
 	load *background
+
+	drained string // the node that is drained, if any
+	kept    []*keptSlot
 }
 
 type chaosService struct{ replicas, port int }
-
-type ailment int
-
-const (
-	well    ailment = iota
-	stopped         // the daemon does not run
-	off             // the node has no power
-	cut             // the link of the node is cut
-)
 
 var threeNodes = []string{"n1", "n2", "n3"}
 
@@ -104,6 +103,7 @@ func newChaos(c cluster, seed uint64) *chaos {
 		c.must(n, "run", "-d", "--restart", "always", "--name", "client-"+n, "--network", "app", "--", "sleep", "1000000")
 	}
 	x.create()
+	x.createKept()
 	x.quiet()
 	x.load = c.start(lab.Outside, "probe", "load", "--rate", "40", "--duration", "24h", "--timeout", clientTimeout, x.url("n1", x.services["s1"]), x.url("n2", x.services["s1"]), x.url("n3", x.services["s1"]))
 	return x
@@ -129,13 +129,17 @@ func (c *chaos) step() {
 	c.t.Helper()
 	c.steps++
 	switch n := c.rand.IntN(100); {
-	case n < 25:
+	case n < 20:
 		c.meddle()
 	case n < 40:
 		c.ail()
 	case n < 55:
 		c.mend()
-	case n < 75:
+	case n < 63:
+		c.drain()
+	case n < 68:
+		c.updateKept()
+	case n < 78:
 		c.scale()
 	case n < 85:
 		c.update()
@@ -215,7 +219,7 @@ func (c *chaos) meddle() {
 		kinds = append(kinds, slices.Sorted(maps.Keys(ipvsMeddlers))...)
 	}
 	kind, seed, nodes := c.pick(kinds), c.rand.Uint64(), threeNodes
-	if c.how == off {
+	if c.how == powerCut || c.how == stall {
 		nodes = c.healthy()
 	}
 	node := c.pick(nodes)
@@ -223,7 +227,7 @@ func (c *chaos) meddle() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if kind == "unmount-fabric" && c.how == stopped && node == c.ails {
+	if kind == "unmount-fabric" && (c.how == daemonKilled || c.how == daemonStopped) && node == c.ails {
 		return // without a daemon and processes, nothing holds the namespace, and it disappears as in a power failure
 	}
 	r, err := c.Run(c.t.Context(), node, exe, meddleArg, kind, fmt.Sprint(seed))
@@ -236,51 +240,34 @@ func (c *chaos) meddle() {
 // ail causes a fault on one of the healthy nodes.
 func (c *chaos) ail() {
 	c.t.Helper()
-	node, how, kill := c.pick(threeNodes), ailment(1+c.rand.IntN(3)), c.rand.IntN(2) == 0
-	if c.how != well {
+	node, how := c.pick(threeNodes), outages[c.rand.IntN(len(outages))]
+	if c.ails != "" {
 		return
 	}
-	c.ails, c.how = node, how
-	var err error
-	switch how {
-	case stopped:
-		c.say("stop the daemon of %s, kill=%t", node, kill)
-		err = c.Stop(node, kill)
-	case off:
-		c.say("kill %s", node)
-		err = c.Kill(node)
-	case cut:
-		c.say("cut %s", node)
-		err = c.Cut(node)
-	}
-	if err != nil {
-		c.t.Fatal(err)
+	c.say("%s of %s", how, node)
+	c.ails, c.how, c.cure = node, how, c.suffer(node, how)
+	if how == powerCut {
+		c.mayEnd(node)
 	}
 }
 
 func (c *chaos) mend() {
 	c.t.Helper()
-	if c.how == well {
+	if c.ails == "" {
 		return
 	}
 	c.say("mend %s", c.ails)
-	var err error
-	switch c.how {
-	case stopped, off:
-		err = c.Start(c.t.Context(), c.ails)
-	case cut:
-		err = c.Heal(c.ails)
-	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.ails, c.how = "", well
+	c.cure()
+	c.ails, c.how = "", ""
 }
 
 // quiet repairs all faults, waits until the cluster has recovered, and checks everything.
 func (c *chaos) quiet() {
 	c.t.Helper()
 	c.mend()
+	if c.drained != "" {
+		c.drain()
+	}
 	c.moments++
 	began := time.Now()
 	if err := c.WaitFormed(c.t.Context(), 3, 3, 60*time.Second); err != nil {
@@ -289,6 +276,7 @@ func (c *chaos) quiet() {
 	for _, name := range c.names() {
 		labtest.Eventually(c.t, fmt.Sprintf("%s to have %d tasks", name, c.services[name].replicas), func() error { return c.converged(name) })
 	}
+	c.checkKept()
 	formed := time.Since(began)
 	agreed := c.agree(threeNodes...)
 	for _, name := range c.names() {
@@ -350,7 +338,7 @@ func (c *chaos) leaks(node string) error {
 	const count = `set -- /run/swarmnet/netns/sb-*; [ -e "$1" ] && echo netns $# || echo netns 0
 echo mounts $(grep -c /run/swarmnet/netns/ /proc/self/mountinfo)
 echo ports $(nsenter --net=/run/swarmnet/netns/fabric ip -o link | grep -c '^[0-9]*: ve')
-echo shims $(for p in /proc/[0-9]*/cmdline; do tr '\0' ' ' <$p 2>/dev/null; echo; done | grep -c 'swarmnet shim $')
+echo shims $(for p in /proc/[0-9]*/cmdline; do tr '\0' ' ' <$p 2>/dev/null; echo; done | grep -cE 'shim( container)? $')
 true`
 	r, err := c.Run(c.t.Context(), node, "sh", "-c", count)
 	if err != nil || r.Code != 0 {
@@ -368,7 +356,7 @@ func (c *chaos) clear() {
 	c.t.Helper()
 	c.load.stop()
 	<-c.load.done
-	c.control(append([]string{"service", "rm"}, c.names()...)...)
+	c.control(append([]string{"service", "rm"}, append(c.names(), c.keptServices()...)...)...)
 	for _, n := range threeNodes {
 		c.must(n, "rm", "-f", "client-"+n)
 	}
