@@ -142,3 +142,11 @@ func TestE2EHostShutdownWithoutManagersFailsNoRequest(t *testing.T) {
 	noError(t, c.Stop("n1", true))
 	c.floodAll(8080, "n3").during("a shutdown", func() { c.must("n2", "daemon", "shutdown") })
 }
+
+// In a spec, a grace period of zero stands for ten seconds.
+func TestE2EGracePeriodOfZero(t *testing.T) {
+	t.Parallel()
+	c := managerWithWorkers(t, 0)
+	c.must("n1", "service", "create", "--name", "db", "--stop-grace-period", "0s", "--", "sleep", "1000")
+	c.awaitOutput("n1", "swarmnet service inspect db", `"StopGracePeriod": (1|"1ns")\s*[,}]`)
+}

@@ -120,7 +120,7 @@ func (d *draft) processRows(l Lookups) []row {
 			sandbox: plain(&in.StopSignal), complete: l.Signals,
 			help:    "signal that stops a task (default: the image's, or SIGTERM)",
 			runHelp: "signal that stops the command (default: the image's, or SIGTERM)"},
-		{service: "stop-grace-period", value: duration(&t.StopGracePeriod),
+		{service: "stop-grace-period", value: grace(&t.StopGracePeriod),
 			help: "time between the stop signal and SIGKILL"},
 		{run: "stop-timeout", sandbox: plain(&in.StopTimeout),
 			help: "seconds between the stop signal and SIGKILL; -1: 10"},

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/swarmnet/swarmnet/cli/parse"
 )
 
 // value is the type of a flag, with its parser and its field.
@@ -117,6 +119,16 @@ func enum[E interface {
 func duration(field *time.Duration) value {
 	return custom(*field, func(flag string, given time.Duration) error {
 		if *field = given; given < 0 {
+			return fmt.Errorf("--%s %v cannot be negative", flag, given)
+		}
+		return nil
+	})
+}
+
+// grace is like duration, for a grace period: see parse.Grace.
+func grace(field *time.Duration) value {
+	return custom(*field, func(flag string, given time.Duration) error {
+		if *field = parse.Grace(given); given < 0 {
 			return fmt.Errorf("--%s %v cannot be negative", flag, given)
 		}
 		return nil
