@@ -36,9 +36,6 @@ func (r *runner) image(ctx context.Context, want desired.Task, w executor.Status
 	if !waits || r.fetch != nil && r.fetch.run != r.sandboxRun {
 		r.endFetch()
 	}
-	if r.hasPredecessor(want, w) {
-		return task.Image{Missing: true, Progress: "waiting for an earlier task to end"}
-	}
 	if !waits || want.Spec.Container == nil {
 		return task.Image{}
 	}

@@ -14,8 +14,8 @@ const predecessorInterval = 50 * time.Millisecond
 
 // hasPredecessor reports whether a task must not start yet, because an earlier one still runs here. The managers cannot
 // always know that: they may have given the earlier one up, or have been restored from before its start.
-func (r *runner) hasPredecessor(want desired.Task, w executor.Status) bool {
-	if want.Standalone() || w.Phase != executor.Absent || want.Desired != swarmnet.DesireRunning {
+func (r *runner) hasPredecessor(want desired.Task) bool {
+	if want.Standalone() {
 		return false
 	}
 	r.mu.Lock()

@@ -15,8 +15,10 @@ import (
 // decide is task.Decide for a node that may be shutting down or may have lost the managers.
 func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 	out := task.Decide(in)
-	if why := r.obstacle(want); why != "" && out.Action == task.Start {
-		return task.Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: why}, Sandbox: true}
+	if out.Action == task.Start {
+		if why := r.obstacle(want); why != "" {
+			return task.Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: why}, Sandbox: true}
+		}
 	}
 	if _, drains := r.shutdown(want); drains && in.Workload.Phase == executor.Running {
 		out.Row = gossip.EndpointDraining
@@ -32,6 +34,9 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 func (r *runner) obstacle(want desired.Task) string {
 	if begun, _ := r.shutdown(want); begun {
 		return "its host shuts down"
+	}
+	if r.hasPredecessor(want) {
+		return "waiting for an earlier task to end"
 	}
 	// With less than half of a lease, the workload might be stopped before it gets the next one.
 	after, since := want.Spec.NodeLoss.FenceAfter, r.lease()

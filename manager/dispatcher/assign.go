@@ -49,8 +49,10 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 			a.Services[v.ID] = redactService(v)
 		}
 		for e := range s.EndpointsByNetwork(id) {
-			a.Endpoints[e.ID] = peerEndpoint(s, e)
-			addNode(s, a, e.Node)
+			if e.Node == node || !outdatedPolicy(s, e) {
+				a.Endpoints[e.ID] = peerEndpoint(s, e)
+				addNode(s, a, e.Node)
+			}
 		}
 	}
 	addNode(s, a, node)
@@ -60,6 +62,17 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 		}
 	}
 	return a
+}
+
+// outdatedPolicy reports whether an endpoint belongs to a task with a policy on a node that is down. Such a task may
+// still run and allow addresses that others have got since, so no other node may reach it.
+func outdatedPolicy(s *state.State, e swarmnet.Endpoint) bool {
+	if !s.NodeDown(e.Node) {
+		return false
+	}
+	t, _ := s.Task(e.Task)
+	v, _ := s.Service(t.Service)
+	return v.Spec.HasPolicy()
 }
 
 func addNetwork(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NetworkID) {

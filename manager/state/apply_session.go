@@ -154,10 +154,12 @@ func (c MarkNodeDown) apply(x *tx) *Rejection {
 
 // Lost reports whether a task may still run, but its node is down.
 func (s *State) Lost(t swarmnet.Task) bool {
-	if t.Status.State < swarmnet.TaskAssigned || t.Status.State.Terminal() {
-		return false
-	}
-	n, ok := s.nodes.get(string(t.Node))
+	return t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && s.NodeDown(t.Node)
+}
+
+// NodeDown reports whether a node exists and is down.
+func (s *State) NodeDown(id swarmnet.NodeID) bool {
+	n, ok := s.nodes.get(string(id))
 	return ok && n.v.Status.State == swarmnet.NodeDown
 }
 
