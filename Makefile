@@ -30,7 +30,7 @@ KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func 
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
-.PHONY: e2e-containers e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
+.PHONY: e2e-containers e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: race-program release-program verify apidiff proto fmt clean
 all: build
 
@@ -105,19 +105,27 @@ LONG = $(shell awk -F'[^A-Za-z0-9]+' '/^func / { name = $$2 } name ~ /^Test/ && 
 SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxesLeaveNothing CreateToAnswer BlackHole \
   RandomCommands Upgrade OldPrograms PolicyAndOlderWorker ResolverAcrossVersions AdminCertOfTheFirstVersion GossipKeys \
   EncryptionFailsClosed HostFirewalls PortIsFreeAtOnce DemoIPv6 Autolock ExternalRoot EncryptAll DaemonAwayForLong \
-  GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers)
+  GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers \
+  FullBudgetFits UnlockWithoutQuorumAfterBothRotations)
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)
 	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(filter-out $(SLOW),$(LONG))) ./lab ./e2e $(REPORT)
 e2e-slow: build $(CNI)/stamp $(OLD) $(NODEJS)
+	.ci/install $(ENGINES)
 	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(SLOW)) ./e2e $(REPORT)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp
-	.ci/install $(ENGINES)
-	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' ./e2e $(REPORT)
+	.ci/install $(ENGINES) postgresql
+	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES) ./e2e $(REPORT)
+
+# Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster.
+DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
+e2e-databases: build
+	.ci/install $(ENGINES) postgresql etcd-server etcd-client redis-server redis-tools
+	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES) ./e2e $(REPORT)
 
 # Debian 12 has no nerdctl, and its build takes minutes. So its test has a target of its own.
 e2e-nerdctl: build

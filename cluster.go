@@ -1,6 +1,7 @@
 package swarmnet
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 )
@@ -24,7 +25,15 @@ type ClusterSpec struct {
 	// TaskHistory is the number of ended tasks that are kept for each slot.
 	TaskHistory uint32
 	Encryption  Encryption
+	// MemoryBudget limits the bytes that the cluster's objects may need on a manager. 0 means DefaultMemoryBudget.
+	MemoryBudget uint64 `json:",omitzero"`
 }
+
+// DefaultMemoryBudget fits a manager with 512 MiB.
+const DefaultMemoryBudget = 320 << 20 // bytes
+
+// Budget returns MemoryBudget or its default.
+func (s ClusterSpec) Budget() uint64 { return cmp.Or(s.MemoryBudget, DefaultMemoryBudget) }
 
 // DefaultClusterSpec returns the default settings of `cluster init`.
 func DefaultClusterSpec() ClusterSpec {

@@ -72,6 +72,9 @@ func (s ClusterSpec) Validate() error {
 			}
 		}
 	}
+	if s.Budget() < 16<<20 || s.Budget() > 1<<40 {
+		return fmt.Errorf("a memory budget of %d bytes is not possible: 16 MiB to 1 TiB is", s.MemoryBudget)
+	}
 	if s.Encryption != (Encryption{}) {
 		if err := s.Encryption.Validate(s.DataPathPort); err != nil {
 			return err

@@ -30,6 +30,7 @@ type clusterFlags struct {
 	certExpiry, heartbeat, rest time.Duration
 	downAfter                   time.Duration
 	history                     uint32
+	budget                      string
 	dataPathPort                uint16
 	autolock                    bool
 }
@@ -43,6 +44,8 @@ func (f *clusterFlags) add(cmd *cobra.Command) {
 	fl.DurationVar(&f.heartbeat, "dispatcher-heartbeat", d.HeartbeatPeriod, "time between two heartbeats of an agent")
 	fl.DurationVar(&f.downAfter, "node-down-after", d.DownAfter, "time without a heartbeat until a node's tasks are replaced")
 	fl.DurationVar(&f.rest, "address-rest", d.AddressRest, "time until a freed address may be allocated again")
+	fl.StringVar(&f.budget, "memory-budget", "320m",
+		"memory that services, networks and nodes may need on each manager; about 60% of the smallest manager's")
 	fl.Uint32Var(&f.history, "task-history-limit", d.TaskHistory, "number of ended tasks to keep for each slot")
 	fl.BoolVar(&f.autolock, "autolock", false, autolockUsage)
 }
@@ -99,6 +102,13 @@ func (f *clusterFlags) apply(cmd *cobra.Command, s *swarmnet.ClusterSpec) error 
 	}
 	if given("task-history-limit") {
 		s.TaskHistory = f.history
+	}
+	if given("memory-budget") {
+		size, err := parse.Bytes(f.budget)
+		if err != nil {
+			return usagef("--memory-budget %q: %v", f.budget, err)
+		}
+		s.MemoryBudget = size
 	}
 	if given("data-path-port") {
 		s.DataPathPort = f.dataPathPort

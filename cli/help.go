@@ -386,8 +386,8 @@ Each command is shown with its real output.`,
 		example: `  swarmnet lab demo`,
 	},
 	"lab kill": {
-		long: `Power a node off without a shutdown. Its daemon and workloads end at once, and files that were not
-fsynced are lost.`,
+		long: `Power a node off without a shutdown. Its daemon and workloads end at once, and /run is lost. No packet
+leaves the node, so its connections hang at the other end.`,
 		example: `  swarmnet lab kill n2`,
 	},
 	"lab stop":  {long: `Stop only the daemon of a node. Its workloads keep running.`, example: `  swarmnet lab stop n2`},

@@ -24,7 +24,7 @@ import (
 func (a *app) forceNewCluster(cmd *cobra.Command, listen, advertise, format string) error {
 	for _, name := range []string{
 		"default-addr-pool", "default-addr-pool-mask-length", "cert-expiry", "dispatcher-heartbeat", "node-down-after", "address-rest",
-		"task-history-limit", "data-path-port", "availability", "ca-cert", "ca-key", "autolock",
+		"task-history-limit", "data-path-port", "availability", "ca-cert", "ca-key", "autolock", "memory-budget",
 	} {
 		if cmd.Flags().Changed(name) {
 			return usagef("--force-new-cluster keeps the cluster's settings: leave --%s out, and see `swarmnet cluster update`", name)

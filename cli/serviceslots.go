@@ -22,7 +22,7 @@ func (a *app) serviceReleaseCmd() *cobra.Command {
 the wait: the slot starts on another node, where its volume is empty unless you have copied it.
 
 The volume on the old node is not removed. If that node is only cut off, its task runs on until it returns.`,
-		Example: "  swarmnet service release db.1\n  swarmnet service release --node n3 db.1",
+		Example: "  swarmnet service release pg.1\n  swarmnet service release --node n2 pg.1",
 		Args:    atLeast("SERVICE.SLOT"), ValidArgsFunction: a.complete(0, waitingSlots),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -58,7 +58,7 @@ func (a *app) serviceRebalanceCmd() *cobra.Command {
 		Use: "rebalance [SERVICE…]", Short: "Spread the tasks of services evenly again (default: of all)",
 		Long: `Tasks do not move by themselves to a node that joins or returns. This command replaces as few as are
 needed, with the order and parallelism of each service's updates. Tasks with a volume or a writable bind mount stay.`,
-		Example:           "  swarmnet service rebalance --dry-run\n  swarmnet service rebalance web api",
+		Example:           "  swarmnet service rebalance --dry-run\n  swarmnet service rebalance web",
 		ValidArgsFunction: a.complete(0, serviceNames),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -291,7 +291,7 @@ func clusterSpec(s swarmnet.ClusterSpec) swarmnet.ClusterSpec {
 	if s.AddressRest != 0 {
 		d.AddressRest = s.AddressRest
 	}
-	d.Encryption = s.Encryption
+	d.Encryption, d.MemoryBudget = s.Encryption, s.MemoryBudget
 	if s.TaskHistory != 0 {
 		d.TaskHistory = s.TaskHistory
 	}

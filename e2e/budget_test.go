@@ -23,6 +23,16 @@ func TestE2EAboveTheBudgetIsRefused(t *testing.T) {
 	c.printsSoon("0/5", "service", "ls")
 }
 
+func TestE2EBudgetCanBeChanged(t *testing.T) {
+	t.Parallel()
+	c := managerWithWorkers(t, 0)
+	create := []string{"service", "create", "-d", "--replicas", "500", "--constraint", "node.name==x", "--", "true"}
+	c.must("n1", "cluster", "update", "--memory-budget", "16m")
+	c.refused("n1", 1, []string{"its budget is 16 MiB", "--memory-budget"}, create...)
+	c.must("n1", "cluster", "update", "--memory-budget", "1g")
+	c.must("n1", create...)
+}
+
 // TestE2EFullBudgetFits fills the budget with tasks and their history, and restarts the manager. No node takes them.
 func TestE2EFullBudgetFits(t *testing.T) {
 	if testing.Short() {

@@ -82,15 +82,17 @@ var exampleNeeds = map[string]string{
 	"run -d --name db":            "s rm -f db",
 	"service create --name agent": "s node update --label-add zone=a n1",
 	"service create --name web":   "s service rm web",
-	"service rm":                  "s service create -d --name api -- swarmnet whoami",
-	"service rollback":            "s service update --label-add a=b web",
-	"service scale":               "s service create -d --name api -- swarmnet whoami",
-	"service update --env-add":    "s service update --replicas 1 --host-add db:192.0.2.6 web",
-	"start -ai":                   "s run -i --name shell -- sh",
-	"start db":                    "s stop db",
-	"stop $(":                     "box other -l tier=test",
-	"volume rm":                   "s ps -aq -f is-task=false | xargs -r swarmnet rm -f",
-	"wait":                        "s run -d --name job -- true",
+	"service release pg": "s service create --name pg --mount type=bind,source=/run,target=/mnt -- sleep 1d; " +
+		"s service scale pg=0; await '! s service ps -q pg | grep .'",
+	"service rm":               "s service create -d --name api -- swarmnet whoami",
+	"service rollback":         "s service update --label-add a=b web",
+	"service scale":            "s service create -d --name api -- swarmnet whoami",
+	"service update --env-add": "s service update --replicas 1 --host-add db:192.0.2.6 web",
+	"start -ai":                "s run -i --name shell -- sh",
+	"start db":                 "s stop db",
+	"stop $(":                  "box other -l tier=test",
+	"volume rm":                "s ps -aq -f is-task=false | xargs -r swarmnet rm -f",
+	"wait":                     "s run -d --name job -- true",
 }
 
 var (

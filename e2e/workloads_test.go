@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/userns"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -247,7 +248,7 @@ func TestE2EReservationsAfterLevelRises(t *testing.T) {
 	if err := c.Start(t.Context(), "n1"); err != nil {
 		t.Fatal(err)
 	}
-	c.printsSoon("3", "cluster", "info", "--format", "{{.FeatureLevel}}")
+	c.printsSoon(fmt.Sprint(version.FeatureLevel), "cluster", "info", "--format", "{{.FeatureLevel}}")
 	c.must("n1", create...)
 	c.printsSoon("2/2", "service", "ls")
 }

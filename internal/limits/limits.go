@@ -24,9 +24,9 @@ const (
 	maxCommandBytes = 2 << 20 // the usual ARG_MAX
 )
 
-// MaxTasks is the number of tasks from which the planners begin no further slot. The managers' budget keeps a cluster
-// below it, unless an older version has accepted its services or nodes have joined since.
-const MaxTasks = 40_960
+// MaxTasks returns the number of tasks from which the planners begin no further slot. The managers' budget keeps a
+// cluster below it, unless an older version has accepted its services or nodes have joined since.
+func MaxTasks(c swarmnet.Cluster) int { return int(c.Spec.Budget() / (8 << 10)) }
 
 // Sizes are the limited quantities of a spec. Specs of one type have the same ones in the same order.
 type Sizes []size

@@ -19,6 +19,9 @@ func (p *planner) tasks() {
 		}
 	}
 	for _, id := range todo {
+		if p.d.Full() {
+			return
+		}
 		t, _ := p.d.View().Task(id)
 		endpoints, why := p.endpoints(t)
 		if why == "" {

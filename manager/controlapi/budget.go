@@ -17,7 +17,6 @@ import (
 // The budget limits the memory that the cluster's objects may need on a manager. The costs are measured peaks, with
 // indexes, the copies of planners and garbage. All are in bytes; docs/limits.md has the formula.
 const (
-	budgetBytes  = 320 << 20
 	taskCost     = 8 << 10
 	activeCost   = 3 << 10 // in addition, for a task that has not ended
 	endpointCost = 2 << 10
@@ -32,7 +31,7 @@ const (
 	specStep = 1 << 10 // bytes
 )
 
-// budget refuses commands that would take the cluster above budgetBytes. It is no part of the replicated state, so
+// budget refuses commands that would take the cluster above its budget. It is no part of the replicated state, so
 // that its formula can change without a feature level. limits.MaxTasks bounds what passes it.
 type budget struct {
 	mu      sync.Mutex
@@ -73,10 +72,11 @@ func (b *budget) reserve(view func() *state.State, cmd state.Command) (done func
 	b.sizes = known
 	after := need(d.View(), known, nil)
 	growth := max(after-before, 0)
-	if total := after + b.pending; growth > 0 && total > budgetBytes {
+	cluster, _ := d.View().Cluster()
+	if total, most := after+b.pending, int64(cluster.Spec.Budget()); growth > 0 && total > most {
 		return nil, status.Errorf(codes.FailedPrecondition, "the cluster would need %d MiB of each manager's memory, "+
-			"and its budget is %d MiB: use fewer replicas, smaller specs or a lower --task-history-limit",
-			(total+1<<20-1)>>20, budgetBytes>>20)
+			"and its budget is %d MiB: use fewer replicas, smaller specs or a lower --task-history-limit, "+
+			"or raise it with `swarmnet cluster update --memory-budget`", (total+1<<20-1)>>20, most>>20)
 	}
 	b.pending += growth
 	return func() {

@@ -20,13 +20,14 @@ import (
 // serviceToProto returns a function that converts a service and adds its status.
 func serviceToProto(v *state.State) func(swarmnet.Service) *pb.Service {
 	nodes := slices.Collect(v.Nodes())
+	cluster, _ := v.Cluster()
 	return func(s swarmnet.Service) *pb.Service {
 		m := wire.ServiceToProto(s)
 		st := orchestrator.Status(s, tasksOf(v, s.ID), nodes)
-		if !st.Converged && v.TaskCount() >= limits.MaxTasks {
+		if !st.Converged && v.TaskCount() >= limits.MaxTasks(cluster) {
 			st.Problems = append(st.Problems, swarmnet.ServiceProblem{Reason: fmt.Sprintf(
 				"the cluster has %d tasks, and begins no slot from %d on: scale down or remove services",
-				v.TaskCount(), limits.MaxTasks)})
+				v.TaskCount(), limits.MaxTasks(cluster))})
 		}
 		m.Status = wire.ServiceStatusToProto(st)
 		return m

@@ -22,7 +22,9 @@ func Run(d *state.Draft, leaderSince time.Time) time.Time {
 		ids = append(ids, v.ID)
 	}
 	for _, id := range ids {
-		p.service(id)
+		if !d.Full() {
+			p.service(id)
+		}
 	}
 	return p.due
 }

@@ -69,7 +69,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 	}
 	s.roll = s.rollout(slots)
 	for _, sl := range s.downFirst(slots) {
-		if !sl.frozen {
+		if !sl.frozen && !p.d.Full() {
 			s.reconcile(sl)
 		}
 	}

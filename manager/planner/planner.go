@@ -31,7 +31,8 @@ type Result struct {
 // If leaderSince is zero, only the length of an absence counts.
 func Run(s *state.State, now, leaderSince time.Time) Result {
 	d := state.NewDraft(s, now)
-	d.Bound(commands, limits.MaxTasks)
+	cluster, _ := s.Cluster()
+	d.Bound(commands, limits.MaxTasks(cluster))
 	for range rounds {
 		before := len(d.Commands())
 		next := orchestrator.Run(d, leaderSince)

@@ -27,8 +27,9 @@ func Run(d *state.Draft) {
 		return p.placeAtHome(t)
 	})
 	for _, id := range todo {
-		t, _ := d.View().Task(id)
-		p.place(t)
+		if t, _ := d.View().Task(id); !d.Full() {
+			p.place(t)
+		}
 	}
 }
 

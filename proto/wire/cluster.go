@@ -14,7 +14,7 @@ func ClusterSpecToProto(s swarmnet.ClusterSpec) *pb.ClusterSpec {
 		}),
 		DataPathPort: uint32(s.DataPathPort), CertExpiry: durationTo(s.CertExpiry), HeartbeatPeriod: durationTo(s.HeartbeatPeriod),
 		DownAfter: durationTo(s.DownAfter), AddressRest: durationTo(s.AddressRest), TaskHistory: s.TaskHistory,
-		Encryption: encryptionTo(s.Encryption),
+		Encryption: encryptionTo(s.Encryption), MemoryBudget: s.MemoryBudget,
 	}
 }
 
@@ -30,7 +30,7 @@ func (d *decoder) clusterSpec(m *pb.ClusterSpec) swarmnet.ClusterSpec {
 		DataPathPort: d.port("data_path_port", m.GetDataPathPort()), CertExpiry: d.duration("cert_expiry", m.GetCertExpiry()),
 		HeartbeatPeriod: d.duration("heartbeat_period", m.GetHeartbeatPeriod()), DownAfter: d.duration("down_after", m.GetDownAfter()),
 		AddressRest: d.duration("address_rest", m.GetAddressRest()), TaskHistory: m.GetTaskHistory(),
-		Encryption: d.encryption(m.GetEncryption()),
+		Encryption: d.encryption(m.GetEncryption()), MemoryBudget: m.GetMemoryBudget(),
 	}
 }
 

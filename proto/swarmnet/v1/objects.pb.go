@@ -5334,7 +5334,9 @@ type ClusterSpec struct {
 	// Number of ended tasks to keep for each replica. Default 5.
 	TaskHistory uint32 `protobuf:"varint,7,opt,name=task_history,json=taskHistory,proto3" json:"task_history,omitempty"`
 	// Settings for encrypted networks.
-	Encryption    *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Encryption *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// Bytes that the cluster's objects may need on each manager, from 16 MiB to 1 TiB. 0: 320 MiB.
+	MemoryBudget  uint64 `protobuf:"varint,9,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5423,6 +5425,13 @@ func (x *ClusterSpec) GetEncryption() *Encryption {
 		return x.Encryption
 	}
 	return nil
+}
+
+func (x *ClusterSpec) GetMemoryBudget() uint64 {
+	if x != nil {
+		return x.MemoryBudget
+	}
+	return 0
 }
 
 // JoinToken is the managers' record of a join token. APIs do not return it; see Control.GetJoinToken.
@@ -7322,7 +7331,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x04addr\x18\x02 \x01(\v2\x13.swarmnet.v1.PrefixR\x04addr\"G\n" +
 	"\bAddrPool\x12'\n" +
 	"\x04base\x18\x01 \x01(\v2\x13.swarmnet.v1.PrefixR\x04base\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\rR\x04size\"\xc5\x03\n" +
+	"\x04size\x18\x02 \x01(\rR\x04size\"\xf0\x03\n" +
 	"\vClusterSpec\x124\n" +
 	"\n" +
 	"addr_pools\x18\x01 \x03(\v2\x15.swarmnet.v1.AddrPoolR\taddrPools\x12$\n" +
@@ -7336,7 +7345,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\ftask_history\x18\a \x01(\rR\vtaskHistory\x12=\n" +
 	"\n" +
 	"encryption\x18\b \x01(\v2\x17.swarmnet.v1.EncryptionB\x04\x90\xb5\x18\x03R\n" +
-	"encryption\"w\n" +
+	"encryption\x12)\n" +
+	"\rmemory_budget\x18\t \x01(\x04B\x04\x90\xb5\x18\x04R\fmemoryBudget\"w\n" +
 	"\tJoinToken\x12%\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12%\n" +
 	"\vsecret_hash\x18\x02 \x01(\fB\x04ص\x18\x01R\n" +
