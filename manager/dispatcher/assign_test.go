@@ -175,3 +175,26 @@ func TestAssignmentsHoldNoSecrets(t *testing.T) {
 		t.Errorf("epoch %d, revision %d, self %s", a.Cluster.Epoch, a.Revision, a.Self)
 	}
 }
+
+// A node that is down may have an outdated policy, so other nodes do not learn the way to the tasks that have one.
+func TestLostTaskWithAPolicyIsUnreachable(t *testing.T) {
+	w := newWorld(t, "n1", "n2")
+	n1, n2 := id[swarmnet.NodeID]("n1"), id[swarmnet.NodeID]("n2")
+	w.do(state.RaiseLevel{Level: swarmnet.SlotLevel})
+	for _, n := range []swarmnet.NodeID{n1, n2} {
+		d := swarmnet.NodeDescription{FeatureLevel: swarmnet.SlotLevel}
+		w.do(state.OpenSession{Node: n, Manager: n, Description: d})
+	}
+	w.network("app", 1, false)
+	w.service("db", "app", 1, 0, "n1", "n2")
+	w.do(state.CloseSession{Node: n2, Epoch: 1, Manager: n2}, state.MarkNodeDown{Node: n2, Since: time.Unix(1000, 0)})
+	if got := len(Assignments(w.s, n1).Endpoints); got != 2 {
+		t.Errorf("without a policy, n1 knows %d endpoints", got)
+	}
+	v, _ := w.s.ServiceByName("db")
+	v.Spec.AllowFrom = []string{"db"}
+	w.do(state.UpdateService{ID: v.ID, Spec: v.Spec})
+	if other, own := len(Assignments(w.s, n1).Endpoints), len(Assignments(w.s, n2).Endpoints); other != 1 || own != 2 {
+		t.Errorf("with a policy, n1 knows %d endpoints, and n2 %d", other, own)
+	}
+}
