@@ -50,7 +50,7 @@ func newHolding(id swarmnet.TaskID, dir string, conn *net.UnixConn) *holding {
 
 // hello reads the first message of the shim.
 func (h *holding) hello() error {
-	if err := h.conn.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := h.conn.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
 	}
 	var m message
@@ -313,3 +313,6 @@ func (h *holding) killShim() {
 		_ = syscall.Kill(h.rec.ShimPID, syscall.SIGKILL)
 	}
 }
+
+// helloTimeout is the time that a shim has for its first message. Tests change it.
+var helloTimeout = 10 * time.Second

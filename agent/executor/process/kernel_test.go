@@ -409,3 +409,20 @@ func TestKernelProbe(t *testing.T) {
 		t.Error("a check that hangs is healthy")
 	}
 }
+
+// A shim that is too slow would start the workload beside that of the next try.
+func TestKernelSlowShimIsEnded(t *testing.T) {
+	needNamespaces(t)
+	defer func(was time.Duration) { helloTimeout = was }(helloTimeout)
+	helloTimeout = -time.Second
+	dir := t.TempDir()
+	if newExecutor(t, dir).Start(t.Context(), executor.Spec{ID: "t1", Command: []string{"sleep", "1d"}}) == nil {
+		t.Fatal("the shim was waited for")
+	}
+	links, _ := filepath.Glob("/proc/[0-9]*/cwd")
+	for _, link := range links {
+		if to, _ := os.Readlink(link); strings.HasPrefix(to, dir) {
+			t.Errorf("%s is in the task's directory", link)
+		}
+	}
+}

@@ -43,6 +43,9 @@ func mountAll(spec shimSpec) error {
 	// If other mounts hide parts of /proc, a user namespace may not mount a new one. Then the old one stays, with
 	// other process ids.
 	_ = unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
+	if err := mountSysNet(); err != nil {
+		return fmt.Errorf("cannot show the task's interfaces in /sys: %w", err)
+	}
 	if err := mountEtc("."); err != nil {
 		return err
 	}
@@ -67,6 +70,23 @@ func mountAll(spec shimSpec) error {
 		}
 	}
 	return nil
+}
+
+// mountSysNet makes /sys show the interfaces of this network namespace: a sysfs has those of the one that mounted it.
+// The rest of /sys stays, with the mounts in it. As with /proc, a user namespace may not be allowed a new one.
+func mountSysNet() error {
+	const class, devices = "/class/net", "/devices/virtual/net"
+	const fresh = "/sys" + class // its own part covers it below
+	const inert = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+	var st unix.Statfs_t
+	_ = unix.Statfs(fresh, &st) // without /sys, the mount fails, too
+	if unix.Mount("sysfs", fresh, "sysfs", uintptr(st.Flags)&unix.MS_RDONLY|inert, "") != nil {
+		return nil
+	}
+	if err := bind(fresh+devices, "/sys"+devices); err != nil {
+		return err
+	}
+	return bind(fresh+class, fresh)
 }
 
 // hide covers a directory with an empty one, and any other file with /dev/null.

@@ -69,14 +69,14 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 	}
 	conn, err := dial(dir)
 	if err != nil {
-		go reapShim(pid)
+		endShim(pid)
 		return nil, err
 	}
 	l.Close() // now only the shim has it, so the connection closes when the shim ends
 	h := newHolding(spec.ID, dir, conn)
 	if err := h.hello(); err != nil {
 		conn.Close()
-		go reapShim(pid)
+		endShim(pid)
 		if rec, recErr := readRecord(dir); recErr == nil && rec.Phase == executor.Ended { // the workload has ended already
 			h = newHolding(spec.ID, dir, nil)
 			h.finish(rec)
@@ -196,6 +196,13 @@ func spawn(dir string, spec executor.Spec, l *net.UnixListener) (pid int, err er
 	}
 	pid = cmd.Process.Pid
 	return pid, cmd.Process.Release() // waiting for it would occupy a thread
+}
+
+// endShim ends a shim that has not answered, and waits for that. One that is only slow would start its workload beside
+// that of the next try.
+func endShim(pid int) {
+	_ = syscall.Kill(pid, syscall.SIGKILL) // the id stays valid until the shim is reaped
+	reapShim(pid)
 }
 
 // reapShim reaps a shim that is about to end, if it is a child of this process. Shims of earlier daemons are reaped
