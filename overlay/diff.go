@@ -105,6 +105,9 @@ func (d Desired) Objects() []Object {
 					out = append(out, Object{Kind: KindNeighbour, VNI: n.VNI, Addr: a, MAC: r.MAC})
 				}
 			}
+			if !r.Node && slices.ContainsFunc(r.Addrs, netip.Addr.Is6) {
+				out = append(out, Object{Kind: KindProxy, VNI: n.VNI, Addr: linkLocal(r.MAC), MAC: r.MAC})
+			}
 		}
 		for _, l := range n.Locals {
 			for _, a := range l.Addrs {
@@ -124,6 +127,11 @@ func (d Desired) Objects() []Object {
 	}
 	slices.SortStableFunc(out, func(a, b Object) int { return cmp.Compare(a.Kind, b.Kind) })
 	return out
+}
+
+// linkLocal returns the address that the kernel gives an interface with IPv6 (RFC 4291 appendix A).
+func linkLocal(m swarmnet.MAC) netip.Addr {
+	return netip.AddrFrom16([16]byte{0xfe, 0x80, 8: m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5]})
 }
 
 // String returns d with an object on each line.
@@ -192,7 +200,7 @@ func Moved(have []Object, ops []Op) []Object {
 		case op.Remove:
 		case op.Kind == KindDevices:
 			newNetworks[op.VNI] = true
-		case op.Kind == KindProxy && !newNetworks[op.VNI]:
+		case op.Kind == KindProxy && !newNetworks[op.VNI] && op.Addr != linkLocal(op.MAC): // that never moves
 			out = append(out, op.Object)
 		}
 	}
