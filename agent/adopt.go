@@ -76,3 +76,6 @@ func withEnginePorts(m ingress.Mesh, stacks map[swarmnet.TaskID]desired.Stack) i
 	}
 	return m
 }
+
+// Filters reports whether a sandbox must accept only some clients.
+func (a *Agent) Filters(id swarmnet.TaskID) bool { return a.runners.Wanted(id).Filter != nil }

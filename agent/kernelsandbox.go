@@ -28,7 +28,7 @@ type kernelSandboxes struct {
 }
 
 func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error) {
-	spec := sandbox.Spec{Name: d.Name, Adopted: d.Adopted}
+	spec := sandbox.Spec{Name: d.Name, Adopted: d.Adopted, Administered: d.Administered}
 	for _, i := range d.Interfaces {
 		spec.Interfaces = append(spec.Interfaces, sandbox.Interface{
 			Name: i.Name, MAC: i.MAC, Addrs: i.Addrs, MTU: i.MTU, VNI: i.VNI, Via: i.Via, DefaultVia: i.DefaultVia,

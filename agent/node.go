@@ -79,7 +79,7 @@ func (a *Agent) Tasks() []swarmnet.Sandbox {
 
 // Labels that mark the tasks of services among sandboxes.
 const (
-	LabelService = "swarmnet.service"
+	LabelService = desired.LabelService
 	LabelTask    = "swarmnet.task"
 )
 

@@ -120,8 +120,10 @@ func (n *dockerNode) Join(ctx context.Context, j docker.Join) (link string, gate
 	link = dockerLink(j.Key)
 	i, err := a.WaitInterface(ctx, id, j.Attachment.Network)
 	if err == nil {
-		err = n.d.namespaces().HandOver(ctx, string(id),
-			sandbox.Interface{Name: link, MAC: i.MAC, MTU: i.MTU, VNI: i.VNI, Isolated: i.Isolated})
+		err = n.d.namespaces().HandOver(ctx, string(id), sandbox.Interface{
+			Name: link, MAC: i.MAC, MTU: i.MTU, VNI: i.VNI, Isolated: i.Isolated,
+			Closed: a.Filters(id) && n.d.local.Read().Sandboxes[id].Unmounted,
+		})
 	}
 	switch {
 	case err != nil:
@@ -212,6 +214,9 @@ func (n *dockerNode) Describe(ctx context.Context, c docker.Container) (err erro
 			}
 		}
 		err = errors.Join(err, refused)
+		if code := status.Code(refused); code == codes.Unavailable || code == codes.DeadlineExceeded {
+			return err // it may have to get a policy, and accepts nobody until that is known
+		}
 	}
 	for key := range c.Aliases {
 		err = errors.Join(err, n.change(ctx, key, func(r *local.AdoptRequest) {

@@ -145,3 +145,29 @@ func TestContainersOfDockerOutliveRestarts(t *testing.T) {
 	c.do("n1", "docker rm -f member")
 	c.do("n2", "docker rm -f member brief")
 }
+
+// The engine tells a container's labels only after its start.
+func TestContainersOfDockerHaveTheirPolicyFromTheStart(t *testing.T) {
+	c := upWithDocker(t, "n2")
+	c.do("n1", `swarmnet service update --allow-from 192.0.2.0/24 web
+		swarmnet run -d --name guest --network app -- swarmnet probe load --rate 200 --duration 1h --timeout 20ms \
+			http://10.7.0.77`)
+	c.do("n2", dockerRun("--name one --network app --ip 10.7.0.77 -l swarmnet.service=web"))
+	for range 4 {
+		c.published("n1", 8080, 1)
+		c.do("n2", "docker restart -t 0 one")
+	}
+	c.published("n1", 8080, 1)
+	c.do("n1", "! swarmnet logs guest | grep '\"local\":\"10.7'")
+	c.do("n2", "docker rm -f one;"+dockerRun("--name two --network app --ip 10.7.0.77"))
+	c.until("n1", "swarmnet logs guest | grep '\"local\":\"10.7'")
+
+	t.Log("a route of the container's own is used at once, and stays")
+	c.do("n2", dockerRun("--name vpn --network app --ip 10.7.0.78 --cap-add NET_ADMIN"))
+	c.until("n2", "swarmnet ps", "vpn")
+	const way = "docker exec vpn busybox ip route get 198.51.100.1 from 10.7.0.78"
+	c.do("n2", "docker exec vpn busybox ip route replace default via 10.7.0.77;"+way, "via 10.7.0.77")
+	c.do("n2", "docker exec vpn busybox ip addr add 10.7.0.200/24 dev eth0")
+	c.agree("n2")
+	c.do("n2", way+"; docker exec vpn busybox ip addr", "via 10.7.0.77", "10.7.0.200")
+}

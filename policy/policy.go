@@ -64,6 +64,8 @@ type Filter struct {
 	Ranges []netip.Prefix
 	// Except are addresses within Ranges that are not allowed, ordered. See Policy.except.
 	Except []netip.Addr
+	// Undecided means that the policy is not known yet. Connections that exist go on, and new ones must wait.
+	Undecided bool
 }
 
 // Peer is an allowed task. Its MAC tells it from a client outside, or another sandbox, that sends from its address.
@@ -74,7 +76,7 @@ type Peer struct {
 
 // Equal reports whether two filters are equal. Both may be nil.
 func (f *Filter) Equal(g *Filter) bool {
-	return f == g || f != nil && g != nil &&
+	return f == g || f != nil && g != nil && f.Undecided == g.Undecided &&
 		slices.Equal(f.Peers, g.Peers) && slices.Equal(f.Ranges, g.Ranges) && slices.Equal(f.Except, g.Except)
 }
 

@@ -68,6 +68,8 @@ type Sandbox struct {
 	Name       string
 	Interfaces []Interface // eth0, eth1, …
 	Adopted    bool        // another program has made it
+	// Administered is set if a workload in it has asked for NET_ADMIN. Its changes of the network then stay.
+	Administered bool
 }
 
 // Interface is an interface of a sandbox on one network.
@@ -109,12 +111,20 @@ func compute(set swarmnet.AssignmentSet, view gossip.View, local Local, vips map
 	return s
 }
 
+var netAdmin = swarmnet.CapabilitySet([]string{"CAP_NET_ADMIN"})
+
 // tasksOf returns the tasks of the node, with their sandboxes on the networks of the fabric.
 func tasksOf(set swarmnet.AssignmentSet, local Local, fabric overlay.Desired, vips map[swarmnet.TaskID]ingress.VIPs) (out []Task) {
 	endpoints := map[swarmnet.TaskID][]swarmnet.PeerEndpoint{}
 	for _, ep := range set.Endpoints {
 		if _, here := set.Tasks[ep.Task]; here && ep.Node == set.Self {
 			endpoints[ep.Task] = append(endpoints[ep.Task], ep)
+		}
+	}
+	administered := map[swarmnet.TaskID]bool{} // by the owner of the stack
+	for id, t := range set.Tasks {
+		if t.Spec.Privileges.Capabilities(0)&netAdmin != 0 {
+			administered[cmp.Or(local.Stacks[id].Owner, id)] = true
 		}
 	}
 	for id, t := range set.Tasks {
@@ -132,19 +142,12 @@ func tasksOf(set swarmnet.AssignmentSet, local Local, fabric overlay.Desired, vi
 			task.Sandbox.Name, task.Ready = string(stack.Owner), stack.OwnerUp
 		default:
 			task.Sandbox, task.Ready = sandboxOf(set, t, task.Endpoints, fabric, stack)
+			task.Sandbox.Administered = administered[id]
 		}
 		out = append(out, task)
 	}
 	slices.SortFunc(out, func(a, b Task) int { return cmp.Compare(a.ID, b.ID) })
 	return out
-}
-
-// addFilters sets the filters of tasks. It needs the whole set, because a policy names other services.
-func addFilters(set swarmnet.AssignmentSet, tasks []Task) {
-	filters := policy.Filters{Set: set}
-	for i, t := range tasks {
-		tasks[i].Filter = filters.For(t.In(), t.Endpoints)
-	}
 }
 
 // lookupOrder returns overlay networks first. Within each kind, the order is that of the default route: by gateway

@@ -45,7 +45,7 @@ func (s *Sandboxes) Adopt(name, path string) error {
 		return err
 	}
 	defer h.Close()
-	return netns.Restore(s.cfg.NetnsDir, prefix+name, h)
+	return cmp.Or(s.forgetGiven(name), netns.Restore(s.cfg.NetnsDir, prefix+name, h))
 }
 
 // Abandoned reports whether the maker of an adopted namespace no longer has it at path.
@@ -75,7 +75,7 @@ func errTaken(name string) error {
 }
 
 // HandOver connects an interface of an adopted sandbox to its network, and leaves it on the host under i.Name. The
-// engine moves it into the sandbox, renames it and sets its addresses.
+// engine moves it into the sandbox, renames it and sets its addresses. With i.Closed, it gets no packets before Ensure.
 func (s *Sandboxes) HandOver(ctx context.Context, sandbox string, i Interface) error {
 	w, err := s.openAt(ctx, s.cfg.HostNS)
 	if err != nil {
@@ -94,7 +94,20 @@ func (s *Sandboxes) HandOver(ctx context.Context, sandbox string, i Interface) e
 	if err != nil {
 		return err
 	}
+	port.Up = i.Closed // so that it stays down
 	return w.ensurePort(i, port, bridge)
+}
+
+// openPort lets packets pass to an interface of HandOver, if that has connected it.
+func (w *wiring) openPort(sandbox string, i Interface) error {
+	if w.fabric == nil {
+		return nil
+	}
+	port, ok, err := w.fabric.Link(portName(sandbox, i.VNI))
+	if err != nil || !ok || port.Up || port.Master == 0 {
+		return err
+	}
+	return w.fabric.SetUp(port.Index)
 }
 
 // TakeBack deletes an interface of HandOver if it is on the host.

@@ -42,7 +42,7 @@ func (w *wiring) ensureInterface(sandbox string, i Interface, have nl.Link) (int
 	if err != nil || w.plan.IsDry() {
 		return have.Index, err
 	}
-	if !have.Up || !port.Up {
+	if !w.given.has(i, have) && (!have.Up || !port.Up) {
 		if err := w.in.AwaitRunning(have.Index); err != nil {
 			return 0, err
 		}
@@ -141,17 +141,20 @@ func disableIPv6(i Interface) string {
 // ensureInside configures the sandbox's end. toAnnounce are addresses that are new or have moved. They must be announced,
 // because other members may have old neighbour entries.
 func (w *wiring) ensureInside(i Interface, l nl.Link) (toAnnounce []nl.Neigh, err error) {
+	if l.MTU != i.MTU && i.MTU != 0 && !w.given.keepsMTU(i, l) {
+		if err := w.in.SetMTU(l.Index, i.MTU); err != nil {
+			return nil, err
+		}
+	}
+	if w.given.has(i, l) {
+		return nil, nil
+	}
 	mac, moved := l.MAC, false
 	if l.MAC != i.MAC && !i.MAC.IsZero() {
 		if err := w.in.SetMAC(l.Index, i.MAC); err != nil {
 			return nil, err
 		}
 		mac, moved = i.MAC, true
-	}
-	if l.MTU != i.MTU && i.MTU != 0 {
-		if err := w.in.SetMTU(l.Index, i.MTU); err != nil {
-			return nil, err
-		}
 	}
 	if err := w.in.Sysctls(w.interfaceSysctls(i)); err != nil {
 		return nil, err
@@ -172,7 +175,7 @@ func (w *wiring) ensureInside(i Interface, l nl.Link) (toAnnounce []nl.Neigh, er
 		}
 	}
 	for _, p := range have {
-		if !slices.Contains(i.Addrs, p) {
+		if !slices.Contains(i.Addrs, p) && (w.given == nil || slices.Contains(w.given.Interfaces[l.Index].Addrs, p)) {
 			if err := w.in.DelAddr(l.Index, p); err != nil {
 				return nil, err
 			}

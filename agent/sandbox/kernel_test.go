@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -372,4 +373,37 @@ func BenchmarkKernelEnsure(b *testing.B) {
 		i.MAC[1], i.MAC[2] = byte(n>>16), byte(n>>8)
 		bench.ensure(Spec{Name: fmt.Sprintf("sandbox%d", n), Interfaces: []Interface{i}})
 	}
+}
+
+// Only changes of the desired state reach a sandbox that its workload administers.
+func TestKernelAdministered(t *testing.T) {
+	b := newBench(t, 1, 2)
+	first, second := iface("eth0", 1, 5, true), iface("eth1", 2, 5, true)
+	ensure := func(want, not string, ifs ...Interface) {
+		t.Helper()
+		b.ensure(Spec{Name: "a", Interfaces: ifs, Administered: true})
+		if got := b.look("a"); !strings.Contains(got, want) || strings.Contains(got, not) {
+			t.Fatalf("want %q and not %q in\n%s", want, not, got)
+		}
+	}
+	ensure(oneNetwork, "rule", first)
+	first.MTU = 1400
+	ensure("mtu 1400", "mtu 1450", first)
+	first.MTU = 1450
+	ensure(oneNetwork, "rule", first)
+	first.DefaultVia = nil
+	ensure("route 0.0.0.0/0 dev eth1", "route 0.0.0.0/0 dev eth0", first, second)
+	first = iface("eth0", 1, 5, true)
+	ensure(oneNetwork, "rule", first)
+
+	index := b.inside("a").Link("eth0").Index
+	b.inside("a").With(func(c *nl.Conn) error {
+		all := nl.Route{Dst: netip.MustParsePrefix("0.0.0.0/0"), Via: first.DefaultVia[0], Index: index}
+		return errors.Join(c.SetMTU(index, 1300), c.DelRoute(all))
+	})
+	first.MTU, first.DefaultVia = 1400, nil
+	ensure("mtu 1300", "route 0.0.0.0/0", first, second)
+	ensure("route 10.0.2.0/24 dev eth1", "route 0.0.0.0/0", first, second)
+	first.MTU = 1250
+	ensure("mtu 1250", "route 0.0.0.0/0", first, second)
 }

@@ -49,7 +49,7 @@ func (w *wiring) ensureMacvlan(sandbox string, i Interface, have nl.Link) (int, 
 	if err != nil || w.plan.IsDry() {
 		return have.Index, err
 	}
-	if !have.Up {
+	if !have.Up && !w.given.has(i, have) {
 		if err := w.in.AwaitRunning(have.Index); err != nil {
 			return 0, err
 		}

@@ -15,9 +15,30 @@ const (
 	fromPriority = 1000
 )
 
-// wantRoutes returns the routes of a sandbox and the rules for its tables. With one gateway, the main table suffices,
-// and no lookup needs to pass a rule. An adopted namespace may have gateways of others.
-func wantRoutes(ifs []connected, adopted bool) (routes []nl.Route, rules []nl.Rule) {
+// needsTables reports whether the interfaces get their own tables. With one gateway, the main table suffices, and no
+// lookup needs to pass a rule. In an adopted namespace, interfaces of others may have gateways, too. But the tables
+// would bypass a workload's own routes. An engine does not tell whether there will be any, so there they go with the
+// first. all are the routes of the main table.
+func (w *wiring) needsTables(ifs []connected, links []nl.Link, all []nl.Route) bool {
+	gateways := 0
+	for _, i := range ifs {
+		if len(i.Via) > 0 {
+			gateways++
+		}
+	}
+	if !w.adopted {
+		return gateways > 1 && w.given == nil
+	}
+	detour := func(r nl.Route) bool {
+		other := func(i connected) bool { return i.index == r.Index && !slices.Contains(i.Via, r.Via) }
+		return r.Via.IsValid() && slices.ContainsFunc(ifs, other)
+	}
+	foreign := func(l nl.Link) bool { return l.Up && l.Name != "lo" && !isOurs(l) }
+	return (gateways > 1 || slices.ContainsFunc(links, foreign)) && !slices.ContainsFunc(all, detour)
+}
+
+// wantRoutes returns the routes of a sandbox and the rules for its tables.
+func wantRoutes(ifs []connected, adopted, tables bool) (routes []nl.Route, rules []nl.Rule) {
 	for _, i := range ifs {
 		routes = append(routes, i.onLink(0)...)
 		for _, r := range i.defaults(i.DefaultVia, 0) {
@@ -27,13 +48,7 @@ func wantRoutes(ifs []connected, adopted bool) (routes []nl.Route, rules []nl.Ru
 			routes = append(routes, r)
 		}
 	}
-	gateways := 0
-	for _, i := range ifs {
-		if len(i.Via) > 0 {
-			gateways++
-		}
-	}
-	if gateways < 2 && !adopted {
+	if !tables {
 		return routes, nil
 	}
 	for _, i := range ifs {
@@ -116,10 +131,25 @@ func source(p netip.Prefix) netip.Addr {
 
 // ensureRoutes sets the routes and rules of the sandbox. If all is set, ifs has all of its interfaces, and other
 // routes of ours are removed. The tables and rules of the addresses are updated before the main table, so that
-// established connections always have a route.
-func (w *wiring) ensureRoutes(ifs []connected, all bool) error {
-	routes, rules := wantRoutes(ifs, w.adopted)
+// established connections always have a route. It returns the desired routes.
+func (w *wiring) ensureRoutes(ifs []connected, all bool) (routes []nl.Route, err error) {
+	var links []nl.Link
+	var main []nl.Route
+	if w.given != nil {
+		if links, err = w.in.Links(); err != nil {
+			return nil, err
+		}
+		if main, err = w.in.AllRoutes(); err != nil {
+			return nil, err
+		}
+	}
+	routes, rules := wantRoutes(ifs, w.adopted, w.needsTables(ifs, links, main))
 	slices.SortStableFunc(routes, func(a, b nl.Route) int { return b.Table - a.Table }) // the main table (0) last
+	overridden := func(r nl.Route, have []nl.Route) bool { return w.given.overrides(r, links, have, main) }
+	return routes, w.setRoutes(routes, rules, overridden, all)
+}
+
+func (w *wiring) setRoutes(routes []nl.Route, rules []nl.Rule, skip func(nl.Route, []nl.Route) bool, all bool) error {
 	have, err := w.in.RoutesOfAllTables()
 	if err != nil {
 		return err
@@ -136,7 +166,7 @@ func (w *wiring) ensureRoutes(ifs []connected, all bool) error {
 				return err
 			}
 		}
-		if !slices.Contains(have, r) {
+		if !slices.Contains(have, r) && !skip(r, have) {
 			if err := w.in.ReplaceRoute(r); err != nil {
 				return err
 			}

@@ -25,6 +25,9 @@ type Spec struct {
 	Interfaces []Interface
 	// Adopted means that another program has made the namespace. Its interfaces, routes and settings are left alone.
 	Adopted bool
+	// Administered means that the workload may change its interfaces and routes, and that such changes stay. This holds
+	// from then on, and for every adopted namespace.
+	Administered bool
 }
 
 // Interface is the interface of an endpoint in a sandbox.
@@ -50,6 +53,8 @@ type Interface struct {
 	DefaultVia []netip.Addr
 	// Moving means that a container engine is moving the interface. It is neither changed nor removed.
 	Moving bool
+	// Closed means that the sandbox needs a filter first. Only HandOver uses it.
+	Closed bool
 }
 
 // Macvlan has the parent device and the mode of a macvlan interface.
@@ -99,7 +104,7 @@ func (s *Sandboxes) There(name string) (there, intact bool) {
 	}
 	defer h.Close()
 	settings := silent
-	if _, adopted := s.adopted.Load(name); adopted {
+	if _, adopted := s.adopted.Load(name); adopted || s.readGiven(name) != nil {
 		settings = conntrack
 	}
 	ok, err := nl.SysctlsAre(h, settings)
@@ -151,6 +156,9 @@ func (s *Sandboxes) Ensure(ctx context.Context, spec Spec) error {
 		return fmt.Errorf("sandbox %s: %w", spec.Name, err)
 	}
 	defer w.close()
+	if w.given = s.readGiven(spec.Name); w.given == nil && (spec.Administered || spec.Adopted) {
+		w.given = &given{}
+	}
 	if err := w.ensure(spec); err != nil {
 		return fmt.Errorf("sandbox %s: %w", spec.Name, err)
 	}
@@ -170,7 +178,7 @@ func (s *Sandboxes) ensureNamespace(ctx context.Context, name string) (there boo
 	if _, err := netns.Create(s.cfg.NetnsDir, prefix+name); err != nil {
 		return false, fmt.Errorf("sandbox %s: %w", name, err)
 	}
-	return true, nil
+	return true, s.forgetGiven(name)
 }
 
 // Delete removes a sandbox and both ends of its interfaces, even if a process keeps the namespace alive. A missing
@@ -186,7 +194,7 @@ func (s *Sandboxes) Delete(_ context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("sandbox %s: %w", name, err)
 	}
-	return netns.Delete(s.cfg.NetnsDir, prefix+name)
+	return errors.Join(s.forgetGiven(name), netns.Delete(s.cfg.NetnsDir, prefix+name))
 }
 
 // deleteInterfaces removes the interfaces in a sandbox, which also removes their other ends. It reports whether the

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ type wiring struct {
 	fabric, in *nl.Conn                 // fabric is nil if it does not exist yet
 	bridges    map[swarmnet.VNI]nl.Link // cache
 	adopted    bool                     // see Spec
+	given      *given                   // nil unless the workload administers its network
 }
 
 func (s *Sandboxes) openAt(ctx context.Context, path string) (*wiring, error) {
@@ -73,6 +75,7 @@ func (w *wiring) ensure(spec Spec) error {
 	var failed error
 	for _, i := range spec.Interfaces {
 		if i.Moving {
+			failed = cmp.Or(failed, w.openPort(spec.Name, i))
 			continue
 		}
 		if i.Foreign {
@@ -93,10 +96,11 @@ func (w *wiring) ensure(spec Spec) error {
 			ours = append(ours, connected{i, c, nil})
 		}
 	}
-	if err := w.ensureRoutes(ours, failed == nil); failed == nil {
-		failed = err
+	routes, err := w.ensureRoutes(ours, failed == nil)
+	if err = cmp.Or(failed, err); err != nil {
+		return err
 	}
-	return failed
+	return w.recordGiven(spec.Name, ours, routes)
 }
 
 // connected is an interface with its index in the sandbox.
@@ -107,7 +111,7 @@ type connected struct {
 	theirs []nl.Route
 }
 
-// conntrack are the only settings for a whole adopted namespace. Virtual addresses need them.
+// conntrack are the only settings that an administered namespace must keep. Virtual addresses need them.
 var conntrack = [][2]string{nl.KeepIdleTCP, nl.ForgetResetTCP, nl.LiberalTCP}
 
 // silent are the settings of a sandbox for which the kernel sends no events.
@@ -131,7 +135,7 @@ func (w *wiring) prepare(lo nl.Link) error {
 		{"net/ipv6/conf/all/disable_ipv6", "0"},
 		{"net/ipv6/conf/default/disable_ipv6", "0"},
 	})
-	if w.adopted {
+	if w.adopted || w.given != nil && w.given.Interfaces != nil {
 		settings = conntrack
 	}
 	err := w.in.Sysctls(settings)

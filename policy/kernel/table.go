@@ -32,6 +32,9 @@ func table(f *policy.Filter) nft.Table {
 	t := nft.Table{Family: nft.INet, Name: tableName}
 	input := nft.Chain{Name: "input", Base: &nft.Base{Type: "filter", Hook: unix.NF_INET_LOCAL_IN}}
 	others := othersChain()
+	if f.Undecided { // a connection that is older than conntrack here shows only by its flags
+		input.Rules = []nft.Rule{rule(nft.CTNotNew(), nft.Accept()), rule(nft.TCPAcknowledges(), nft.Accept())}
+	}
 	for _, v6 := range []bool{false, true} {
 		family, addr := "4", nft.TypeIPv4
 		if v6 {

@@ -1,0 +1,52 @@
+package desired
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/policy"
+)
+
+// LabelService is the label with which a sandbox joins an external service.
+const LabelService = "swarmnet.service"
+
+// addFilters sets the filters of tasks. It needs the whole set, because a policy names other services.
+//
+// A sandbox has the policy of the service in its label even before it has joined. An engine tells the labels only after
+// the start. Until then, a container that might join a service with a policy accepts no new connections.
+func addFilters(set swarmnet.AssignmentSet, tasks []Task) {
+	filters := policy.Filters{Set: set}
+	for i, t := range tasks {
+		service := t.In()
+		if service == "" {
+			service = Labelled(set, t.Task).ID
+		}
+		tasks[i].Filter = filters.For(service, t.Endpoints)
+		if service != "" || t.Stack.Adoption == nil || !t.Stack.Adoption.Moving() {
+			continue
+		}
+		for _, v := range set.Services {
+			arrives := func(c swarmnet.Claim) bool { return c.Moving && v.On(c.Network) }
+			if v.Spec.HasPolicy() && mayJoin(t.Task, v) && slices.ContainsFunc(t.Stack.Adoption.Claims, arrives) {
+				tasks[i].Filter = &policy.Filter{Undecided: true}
+			}
+		}
+	}
+}
+
+// Labelled returns the service that a sandbox names in its label, if it can join that. Otherwise it returns zero.
+func Labelled(set swarmnet.AssignmentSet, t swarmnet.Task) swarmnet.Service {
+	if name := t.Spec.Labels[LabelService]; name != "" {
+		for _, v := range set.Services {
+			if v.Spec.Name == name && mayJoin(t, v) {
+				return v
+			}
+		}
+	}
+	return swarmnet.Service{}
+}
+
+func mayJoin(t swarmnet.Task, v swarmnet.Service) bool {
+	on := func(a swarmnet.NetworkAttachment) bool { return v.On(a.Network) }
+	return !v.Spec.Mode.OwnsTasks() && !v.Removing && slices.ContainsFunc(t.Networks, on)
+}
