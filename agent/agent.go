@@ -54,6 +54,7 @@ type Agent struct {
 	passes                  passes
 	swept                   sync.Once // runs once on an idle node
 	cutOff                  cutOffNodes
+	reach                   reach
 	leases                  leases
 	closing, draining       atomic.Bool // the steps of Shutdown
 	failing                 failures
@@ -175,6 +176,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		g.Go(func() error { return a.keepLeases(ctx) })
 		g.Go(func() error { return a.probePaths(ctx) })
 		g.Go(func() error { return a.probeDisputed(ctx) })
+		g.Go(func() error { return a.checkReach(ctx, false) })
+		g.Go(func() error { return a.checkReach(ctx, true) })
 	}
 	g.Go(func() error { return a.parts.gossip.Run(ctx) })
 	g.Go(func() error { return a.parts.resolver.Run(ctx) })

@@ -74,6 +74,7 @@ func disputed(set swarmnet.AssignmentSet, view gossip.View) (out []swarmnet.Node
 // gossipView returns the view of the gossip with the results of the probes. It starts the probes if they are needed.
 func (a *Agent) gossipView(set swarmnet.AssignmentSet) gossip.View {
 	view := a.parts.gossip.View()
+	view.Unreached = a.unreached(set)
 	if len(disputed(set, view)) == 0 {
 		return view
 	}
@@ -140,19 +141,23 @@ func (a *Agent) CutOff() (names []string) {
 
 // gossipFailure returns a failure if this node is cut off from most others. So one closed port causes one report.
 func (a *Agent) gossipFailure() []swarmnet.PartFailure {
-	cut, others := len(a.cutOff.list(cutOffFor)), 0
+	cut := len(a.cutOff.list(cutOffFor))
 	if cut == 0 {
 		return nil
 	}
-	set := a.Assigned()
-	for id, n := range set.Nodes {
-		if id != set.Self && n.Status.State == swarmnet.NodeReady {
-			others++
-		}
-	}
+	others := otherReadyNodes(a.Assigned())
 	if 2*cut <= others {
 		return nil
 	}
 	why := fmt.Sprintf("cut off from %d of %d nodes", cut, others)
 	return []swarmnet.PartFailure{{Part: swarmnet.PartGossip, Why: why}}
+}
+
+func otherReadyNodes(set swarmnet.AssignmentSet) (others int) {
+	for id, n := range set.Nodes {
+		if id != set.Self && n.Status.State == swarmnet.NodeReady {
+			others++
+		}
+	}
+	return others
 }

@@ -74,7 +74,7 @@ func (a *Agent) ManagerFailed(err error) {
 
 // reportFailures sends the current failures to the managers.
 func (a *Agent) reportFailures() {
-	now := a.gossipFailure()
+	now := append(a.gossipFailure(), a.reachFailures()...)
 	add := func(part string, st reconcile.Status) {
 		if st.Err != nil {
 			now = append(now, swarmnet.PartFailure{Part: part, Why: oneLine(st.Err)})

@@ -19,11 +19,15 @@ const (
 	parallelPaths = 8
 )
 
-// paths measures the path MTU to other nodes. See pathmtu/kernel.
+// paths sends packets that test the ways to other nodes and their tasks.
 type paths interface {
 	Search(ctx context.Context, net pathNet, to pathmtu.Peer, last int) (size int, err error)
 	// Echo returns nil if the data path to a node works.
 	Echo(ctx context.Context, set swarmnet.AssignmentSet, to swarmnet.Node) error
+	// Check calls answered for each of the packets that returns.
+	Check(ctx context.Context, c *pathkernel.Checker, net pathNet, checks []pathkernel.Check, answered func(int)) error
+	// Entered returns a number that changes if the node has traffic for others.
+	Entered() uint64
 }
 
 // pathNet has the parameters that all paths from this node share.
@@ -65,6 +69,9 @@ func (a *Agent) probePaths(ctx context.Context) error {
 		net, ok := pathNetOf(set)
 		if !ok {
 			continue
+		}
+		for _, n := range a.reach.takeNarrow() {
+			table.Recheck(n)
 		}
 		peers := pathmtu.Peers(set)
 		a.probeDue(ctx, &table, net, peers)
@@ -157,6 +164,16 @@ func (k kernelPaths) prober(net pathNet) pathkernel.Prober {
 func (k kernelPaths) Search(ctx context.Context, net pathNet, to pathmtu.Peer, last int) (int, error) {
 	_, size, err := k.prober(net).Search(ctx, to, last)
 	return size, err
+}
+
+func (k kernelPaths) Check(ctx context.Context, c *pathkernel.Checker, net pathNet, checks []pathkernel.Check,
+	answered func(int)) error {
+	return c.Run(ctx, k.prober(net), checks, answered)
+}
+
+func (k kernelPaths) Entered() uint64 {
+	n, _ := pathkernel.Entered(k.fabric) // without a fabric there is no traffic
+	return n
 }
 
 // Echo tests the data path to a node. Without an ingress network, it can only test whether the node's host answers.

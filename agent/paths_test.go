@@ -11,10 +11,14 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/pathmtu"
+	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
 )
 
 // narrow has paths with a given MTU. With 0, there is no reply.
-type narrow struct{ carries atomic.Int64 }
+type narrow struct {
+	wide
+	carries atomic.Int64
+}
 
 func (n *narrow) Search(_ context.Context, net pathNet, _ pathmtu.Peer, last int) (int, error) {
 	if net.vni != 4096 || net.port != 4789 {
@@ -81,7 +85,10 @@ func TestNetworksFollowTheWays(t *testing.T) {
 }
 
 // fickle has paths that drop large packets in the first search, have no reply in the second, and so on.
-type fickle struct{ asked atomic.Int64 }
+type fickle struct {
+	wide
+	asked atomic.Int64
+}
 
 func (f *fickle) Search(context.Context, pathNet, pathmtu.Peer, int) (int, error) {
 	if f.asked.Add(1)%2 == 1 {
@@ -109,8 +116,13 @@ func TestPathsAreBelievedTwice(t *testing.T) {
 
 func (fakeGossip) Ping(swarmnet.NodeID, netip.AddrPort) error { return nil }
 
-func (*narrow) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
-
-func (*fickle) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
-
 func (wide) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
+
+func (wide) Entered() uint64 { return 0 }
+
+func (wide) Check(_ context.Context, _ *pathkernel.Checker, _ pathNet, all []pathkernel.Check, got func(int)) error {
+	for i := range all {
+		got(i)
+	}
+	return nil
+}

@@ -10,8 +10,8 @@ import (
 	"github.com/swarmnet/swarmnet/ca"
 )
 
-// nodesWithWarning returns the nodes. It warns of those without gossip and of locked managers, because their status is
-// Ready.
+// nodesWithWarning returns the nodes. It warns of those without gossip or data path and of locked managers, because
+// their status is Ready.
 func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
 	nodes, err := a.ops().Nodes(ctx)
 	var names []string
@@ -29,5 +29,28 @@ func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
 		fmt.Fprintf(a.stderr, "Warning: gossip is cut off on %s: run `swarmnet doctor` there\n",
 			strings.Join(names, ", "))
 	}
+	for _, line := range pathWarnings(nodes) {
+		fmt.Fprintf(a.stderr, "Warning: %s: run `swarmnet doctor` there\n", line)
+	}
 	return nodes, err
+}
+
+// pathWarnings names the nodes whose data path reaches too few others. If there is none, it names single broken paths.
+func pathWarnings(nodes []nodeInfo) []string {
+	var most, some []string
+	for _, n := range nodes {
+		for _, f := range n.Failures {
+			switch {
+			case !f.OfPaths() || n.Status.State != swarmnet.NodeReady:
+			case f.Part == swarmnet.PartSomePaths:
+				some = append(some, fmt.Sprintf("on %q, %s", n.Name(), printable(f.Why)))
+			default:
+				most = append(most, fmt.Sprintf("the %s is cut off on %q: %s", f.Part, n.Name(), printable(f.Why)))
+			}
+		}
+	}
+	if len(most) > 0 {
+		return most
+	}
+	return some
 }

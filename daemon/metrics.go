@@ -101,6 +101,7 @@ func (d *daemon) collect() *metrics.Scrape {
 	m, a := d.running()
 	if a != nil {
 		a.Collect(s)
+		a.CollectPaths(s)
 	}
 	var node, cluster, role string
 	if m != nil {

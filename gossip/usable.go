@@ -12,10 +12,16 @@ import "github.com/swarmnet/swarmnet"
 // are only used if no other node has any. If all nodes are in doubt, those are used that memberlist considers alive,
 // because the managers' state may be old. If memberlist considers all of them dead, all are used. Otherwise, a
 // restart of the daemon or a network partition would interrupt a service although its tasks work.
+//
+// Endpoints that the data path does not reach come last of all.
 func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
-	var sure, alive, doubtful []swarmnet.PeerEndpoint
+	var sure, alive, doubtful, unreached []swarmnet.PeerEndpoint
 	for _, ep := range eps {
 		if !ready(set, view, ep) {
+			continue
+		}
+		if !view.Reaches(set, ep) {
+			unreached = append(unreached, ep)
 			continue
 		}
 		doubtful = append(doubtful, ep)
@@ -31,8 +37,10 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 		return sure
 	case len(alive) > 0:
 		return alive
+	case len(doubtful) > 0:
+		return doubtful
 	}
-	return doubtful
+	return unreached
 }
 
 // ready reports whether an endpoint's task accepts connections, provided that its node is alive.

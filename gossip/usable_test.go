@@ -71,6 +71,17 @@ func TestUsable(t *testing.T) {
 				set.Nodes[n] = swarmnet.Node{Status: swarmnet.NodeStatus{State: swarmnet.NodeDown}}
 			}
 		}, ""},
+		{"the data path does not reach its node", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
+			v.Unreached = map[Way]bool{{"n2", false}: true, {"n3", true}: true}
+		}, "a c"},
+		{"one is in doubt, the other unreached", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[0].Desired = swarmnet.DesireShutdown
+			v.Nodes["n3"], v.Unreached = Dead, map[Way]bool{{"n2", false}: true}
+		}, "c"},
+		{"all that is left is unreached", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[0].Desired = swarmnet.DesireShutdown
+			v.Unreached = map[Way]bool{{"n2", false}: true, {"n3", false}: true}
+		}, "b c"},
 		{"this node thinks itself dead", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
 			v.Nodes["n1"], v.Nodes["n2"] = Dead, Dead
 		}, "a c"},

@@ -33,9 +33,22 @@ const (
 type View struct {
 	Endpoints map[swarmnet.EndpointID]EndpointRow
 	Nodes     map[swarmnet.NodeID]Liveness
+	// Unreached has the ways from this node that lose packets. The agent adds it: gossip takes other ways.
+	Unreached map[Way]bool
 	// claims has additional rows for endpoints in Endpoints, from other owners. One of the owners is wrong, or has
 	// not noticed yet that it lost the endpoint. Row selects the right one.
 	claims map[swarmnet.EndpointID][]EndpointRow
+}
+
+// Way is the data path to a node: that of plain networks, or the tunnel of encrypted ones.
+type Way struct {
+	Node      swarmnet.NodeID
+	Encrypted bool
+}
+
+// Reaches reports whether packets to an endpoint are answered, as far as is known.
+func (v View) Reaches(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) bool {
+	return len(v.Unreached) == 0 || !v.Unreached[Way{ep.Node, set.Networks[ep.Network].Encrypted}]
 }
 
 // WithCutOff returns the view in which those of the given nodes that are Dead are CutOff.

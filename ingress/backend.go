@@ -22,8 +22,8 @@ func divide[T any](all []T, usable, lost func(T) bool) (accepting, draining, gon
 }
 
 // lost reports whether an endpoint's task will soon be unable to serve even its old connections: it was told to stop,
-// or its node is dead.
+// or its node is dead or out of reach.
 func lost(set swarmnet.AssignmentSet, view gossip.View, ep swarmnet.PeerEndpoint) bool {
 	dead := view.Nodes[ep.Node] == gossip.Dead || set.Nodes[ep.Node].Status.State == swarmnet.NodeDown
-	return ep.Node != set.Self && dead || ep.Desired >= swarmnet.DesireShutdown
+	return ep.Node != set.Self && dead || !view.Reaches(set, ep) || ep.Desired >= swarmnet.DesireShutdown
 }

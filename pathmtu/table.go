@@ -38,6 +38,14 @@ func (t *Table) Due(peers []Peer, now time.Time) []Peer {
 	return out
 }
 
+// Recheck makes a node's path due.
+func (t *Table) Recheck(n swarmnet.NodeID) {
+	if w, ok := t.ways[n]; ok {
+		w.checked = time.Time{}
+		t.ways[n] = w
+	}
+}
+
 // Last returns the previous result for a peer, or 0 if a full search is due.
 func (t *Table) Last(p Peer, now time.Time) int {
 	w := t.ways[p.Node]

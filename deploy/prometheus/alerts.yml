@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: "The node {{ $labels.instance }} cannot publish {{ $value }} ports."
           description: "`swarmnet doctor` there names the program that uses them."
+      - alert: SwarmnetDataPathBroken
+        expr: swarmnet_data_path_unreached_nodes > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The node {{ $labels.instance }} does not reach {{ $value }} nodes over {{ $labels.path }}."
+          description: "`swarmnet node ls` names the node at fault. Run `swarmnet doctor` there."
       - alert: SwarmnetRepeatedDrift
         expr: increase(swarmnet_drift_repaired_total[10m]) > 10 and changes(swarmnet_drift_repaired_total[10m]) > 2
         labels: {severity: warning}

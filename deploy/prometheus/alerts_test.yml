@@ -87,6 +87,14 @@ tests:
         exp_samples: [{labels: '{alertname="SwarmnetPortDegraded",job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'swarmnet_data_path_unreached_nodes{path="vxlan",job="bad"}', values: 2x30}
+      - {series: 'swarmnet_data_path_unreached_nodes{path="vxlan",job="good"}', values: 0x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SwarmnetDataPathBroken",job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'swarmnet_drift_repaired_total{job="bad"}', values: 0+2x30}
       - {series: 'swarmnet_drift_repaired_total{job="good"}', values: 0x15 40x15}
     promql_expr_test:

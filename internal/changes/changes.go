@@ -62,7 +62,8 @@ type difference struct {
 // differ compares two states. ok is false if more than services, their endpoints and tasks differs.
 func differ(was, is swarmnet.AssignmentSet, wasView, isView gossip.View) (d difference, ok bool) {
 	delta, _ := wire.DeltaOf(was, is)
-	if delta.Global(was) || !maps.Equal(wasView.Nodes, isView.Nodes) {
+	same := maps.Equal(wasView.Nodes, isView.Nodes) && maps.Equal(wasView.Unreached, isView.Unreached)
+	if delta.Global(was) || !same {
 		return d, false
 	}
 	d = difference{owners: map[Owner]bool{}, endpoints: map[swarmnet.EndpointID]bool{}}

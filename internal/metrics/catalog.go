@@ -20,6 +20,7 @@ const (
 	PortsDegraded
 	GossipMembers
 	PathMTU
+	NodesUnreached
 	DNSQueries
 	PacketsDropped
 	CertificateExpiry
@@ -92,6 +93,8 @@ var Catalog = [...]Description{
 		"Other nodes, as the gossip sees them: alive, suspect, dead or unknown."},
 	PathMTU: {"swarmnet_path_mtu_bytes", "gauge", "",
 		"Largest packet that reaches every other node. Absent until it is measured."},
+	NodesUnreached: {"swarmnet_data_path_unreached_nodes", "gauge", "path",
+		"Ready nodes whose packets from or to this node are lost: vxlan or wireguard."},
 	DNSQueries: {"swarmnet_dns_queries_total", "counter", "result",
 		"DNS queries of sandboxes: local, forwarded, refused or malformed. Failed ones also count as forwarded."},
 	PacketsDropped: {"swarmnet_network_packets_dropped_total", "counter", "network direction",

@@ -23,7 +23,7 @@ func serviceToProto(v *state.State) func(swarmnet.Service) *pb.Service {
 	cluster, _ := v.Cluster()
 	return func(s swarmnet.Service) *pb.Service {
 		m := wire.ServiceToProto(s)
-		st := orchestrator.Status(s, tasksOf(v, s.ID), nodes)
+		st := orchestrator.StatusIn(v, s, tasksOf(v, s.ID), nodes)
 		if !st.Converged && v.TaskCount() >= limits.MaxTasks(cluster) {
 			st.Problems = append(st.Problems, swarmnet.ServiceProblem{Reason: fmt.Sprintf(
 				"the cluster has %d tasks, and begins no slot from %d on: scale down or remove services",

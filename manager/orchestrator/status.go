@@ -18,13 +18,27 @@ type convergence struct {
 	tasks []swarmnet.Task
 	names map[swarmnet.NodeID]string
 	down  map[swarmnet.NodeID]bool
-	out   swarmnet.ServiceStatus
+	// encrypted is set if one of the service's networks is.
+	encrypted bool
+	out       swarmnet.ServiceStatus
 }
 
 // Status returns the progress of a service towards its spec. tasks are its tasks in the order of state.TasksByService,
 // and nodes all nodes of the cluster.
 func Status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) swarmnet.ServiceStatus {
-	c := &convergence{Service: s, tasks: tasks, names: map[swarmnet.NodeID]string{}}
+	return status(s, tasks, nodes, false)
+}
+
+// StatusIn is Status for one who knows the service's networks.
+func StatusIn(v *state.State, s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) swarmnet.ServiceStatus {
+	return status(s, tasks, nodes, slices.ContainsFunc(s.Spec.Networks, func(a swarmnet.NetworkAttachment) bool {
+		n, _ := v.Network(a.Network)
+		return n.Encrypted
+	}))
+}
+
+func status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node, encrypted bool) swarmnet.ServiceStatus {
+	c := &convergence{Service: s, tasks: tasks, names: map[swarmnet.NodeID]string{}, encrypted: encrypted}
 	c.down = map[swarmnet.NodeID]bool{}
 	for _, n := range nodes {
 		c.names[n.ID], c.down[n.ID] = n.Name(), n.Status.State == swarmnet.NodeDown
@@ -189,6 +203,10 @@ func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) (applied u
 				report("another firewall is in the way of published ports: "+f.Why, true)
 				answers = false
 			}
+			if c.crosses(f.Part) {
+				report("the "+f.Part+" is cut off: "+f.Why, true)
+				answers = false
+			}
 		}
 		for _, d := range n.Degraded {
 			if c.publishes(n.ID, d) {
@@ -201,6 +219,15 @@ func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) (applied u
 		}
 	}
 	return applied
+}
+
+// crosses reports whether part is the way of the service's packets between nodes.
+func (c *convergence) crosses(part string) bool {
+	if c.encrypted && part == swarmnet.PartTunnelPath {
+		return true
+	}
+	overlay := len(c.IngressPorts()) > 0 || len(c.Spec.Networks) > 0 && !swarmnet.OnHost(c.Spec.Networks)
+	return overlay && part == swarmnet.PartDataPath
 }
 
 func notApplied(f swarmnet.PartFailure) string {

@@ -95,13 +95,33 @@ type way struct {
 	seq uint16
 }
 
-func (p Prober) open(to pathmtu.Peer) (*way, error) {
+// end returns a node with the addresses that it has for the packets.
+func (p Prober) end(n pathmtu.Peer) pathmtu.Peer {
+	if p.Crypt != "" {
+		n.VTEP, n.Addr = overlay.TunnelAddr(n.Index), overlay.TunnelAddr(n.Index)
+	}
+	return n
+}
+
+// placed returns p with the namespace, network and addresses from which the packets leave.
+func (p Prober) placed() Prober {
 	if p.Crypt != "" {
 		p.HostNS, p.VNI = p.Crypt, overlay.TwinVNI
-		for _, end := range []*pathmtu.Peer{&p.Self, &to} {
-			end.VTEP, end.Addr = overlay.TunnelAddr(end.Index), overlay.TunnelAddr(end.Index)
-		}
 	}
+	p.Self = p.end(p.Self)
+	return p
+}
+
+func (p Prober) listenForReplies() (in *net.IPConn, err error) {
+	err = netns.Do(p.Fabric, func() (err error) {
+		in, err = net.ListenIP("ip4:icmp", &net.IPAddr{IP: p.Self.Addr.AsSlice()})
+		return err
+	})
+	return in, err
+}
+
+func (p Prober) open(to pathmtu.Peer) (*way, error) {
+	p, to = p.placed(), p.end(to)
 	w := &way{Prober: p, to: to, id: uint16(rand.Uint32()), seq: uint16(rand.Uint32())}
 	err := netns.Do(p.HostNS, func() (err error) {
 		w.out, err = net.DialUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Self.VTEP, 0)), net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.VTEP, p.Port)))
@@ -114,11 +134,7 @@ func (p Prober) open(to pathmtu.Peer) (*way, error) {
 		w.out.Close()
 		return nil, err
 	}
-	err = netns.Do(p.Fabric, func() (err error) {
-		w.in, err = net.ListenIP("ip4:icmp", &net.IPAddr{IP: p.Self.Addr.AsSlice()})
-		return err
-	})
-	if err != nil {
+	if w.in, err = p.listenForReplies(); err != nil {
 		w.out.Close()
 		return nil, err
 	}
@@ -131,17 +147,17 @@ func (w *way) close() {
 }
 
 // option calls fn with the socket and the option numbers of its family.
-func (w *way) option(fn func(fd, level, discover, mtu, probe int) error) error {
-	raw, err := w.out.SyscallConn()
+func option(c *net.UDPConn, v6 bool, fn func(fd, level, discover, mtu int) error) error {
+	raw, err := c.SyscallConn()
 	if err != nil {
 		return err
 	}
 	var serr error
 	err = raw.Control(func(fd uintptr) {
-		if w.to.VTEP.Is6() {
-			serr = fn(int(fd), unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_MTU, unix.IPV6_PMTUDISC_PROBE)
+		if v6 {
+			serr = fn(int(fd), unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_MTU)
 		} else {
-			serr = fn(int(fd), unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_MTU, unix.IP_PMTUDISC_PROBE)
+			serr = fn(int(fd), unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_MTU)
 		}
 	})
 	return errors.Join(err, serr)
@@ -149,12 +165,17 @@ func (w *way) option(fn func(fd, level, discover, mtu, probe int) error) error {
 
 // neverFragment sets the flag "don't fragment" and ignores the known path MTU (ip(7), IP_PMTUDISC_PROBE).
 func (w *way) neverFragment() error {
-	return w.option(func(fd, level, discover, _, probe int) error { return unix.SetsockoptInt(fd, level, discover, probe) })
+	return setDiscovery(w.out, w.to.VTEP.Is6(), unix.IP_PMTUDISC_PROBE)
+}
+
+// setDiscovery sets a socket's mode of path MTU discovery. The modes have the same numbers in both families.
+func setDiscovery(c *net.UDPConn, v6 bool, mode int) error {
+	return option(c, v6, func(fd, level, discover, _ int) error { return unix.SetsockoptInt(fd, level, discover, mode) })
 }
 
 // route returns the MTU of the kernel's route to the peer: that of the device, of the route, or from a router.
 func (w *way) route() (mtu int, err error) {
-	err = w.option(func(fd, level, _, option, _ int) (err error) {
+	err = option(w.out, w.to.VTEP.Is6(), func(fd, level, _, option int) (err error) {
 		mtu, err = unix.GetsockoptInt(fd, level, option)
 		return err
 	})

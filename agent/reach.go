@@ -1,0 +1,297 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/internal/pulse"
+	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/pathmtu"
+	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
+)
+
+// Sessions and gossip have other ports than the data path, so they say nothing about it. Every node sends packets
+// through it to the others, whose kernels answer. A way that loses a packet of any size, in either direction, is
+// avoided.
+
+const (
+	// reachEvery is the interval of the checks. A loss is certain after two more seconds.
+	reachEvery = 2 * time.Second
+	// quietPeers is the most nodes that a node without traffic checks at a time.
+	quietPeers = 8
+	// smallestCheck is the size of the VXLAN packet with a TCP segment without data, and its IPv4 header.
+	smallestCheck = 102
+	// reportAfter is the age at which a loss counts as a failure. With failingFor, it outlasts the 5 s after which
+	// WireGuard repeats a handshake.
+	reportAfter = 2 * time.Second
+)
+
+// loss is the reason why a way is avoided.
+type loss struct {
+	since time.Time
+	size  int  // of the smallest packet that was lost
+	all   bool // no packet was answered
+}
+
+// reach has the results of the checks.
+type reach struct {
+	mu      sync.Mutex
+	largest map[bool]int // the largest VXLAN packet of the plain networks and of the encrypted ones
+	lost    map[gossip.Way]loss
+	narrow  []swarmnet.NodeID // nodes whose path MTU may just have become smaller
+}
+
+// follow takes the networks of the node.
+func (r *reach) follow(d overlay.Desired) {
+	largest := map[bool]int{}
+	for _, n := range d.Networks {
+		size := n.MTU + swarmnet.VXLANOverhead(d.VTEP)
+		if n.Encrypted {
+			size = n.MTU + swarmnet.VXLANOverhead(d.Tunnel.Addr)
+		}
+		if !n.VNI.Local() {
+			largest[n.Encrypted] = max(largest[n.Encrypted], size)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.largest = largest
+}
+
+// losses returns the ways that lose packets.
+func (r *reach) losses() map[gossip.Way]loss {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.lost)
+}
+
+// sizes returns the sizes to check on a way in a round, in order: the smallest, the largest, and one between that
+// wanders. A size that was lost is repeated in its place.
+func (r *reach) sizes(w gossip.Way, round int) []int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	const stride = 0.6180339887 // the golden ratio spreads any number of rounds evenly
+	largest, at := r.largest[w.Encrypted], float64(round)*stride
+	if largest == 0 {
+		return nil
+	}
+	between := smallestCheck + int((at-float64(int(at)))*float64(largest-smallestCheck))
+	if l, ok := r.lost[w]; ok && l.size < largest {
+		between = l.size
+	}
+	return slices.Compact([]int{smallestCheck, between, largest})
+}
+
+// note stores the sizes that a way has lost, in order, and reports whether it is now avoided or used anew.
+func (r *reach) note(w gossip.Way, lost []int, all bool) (changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l, had := r.lost[w]
+	if len(lost) == 0 {
+		delete(r.lost, w)
+		return had
+	}
+	if !had {
+		l.since = time.Now()
+	}
+	if lost[0] > smallestCheck && (!had || l.all) {
+		r.narrow = append(r.narrow, w.Node)
+	}
+	if r.lost == nil {
+		r.lost = map[gossip.Way]loss{}
+	}
+	r.lost[w] = loss{l.since, lost[0], all}
+	return !had
+}
+
+// takeNarrow returns the nodes whose path MTU must be measured again.
+func (r *reach) takeNarrow() (nodes []swarmnet.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	nodes, r.narrow = r.narrow, nil
+	return nodes
+}
+
+// checkReach checks the plain ways, or those through the tunnel, until ctx ends.
+func (a *Agent) checkReach(ctx context.Context, encrypted bool) error {
+	var checker pathkernel.Checker
+	var entered uint64
+	for round := 0; ; round++ {
+		next := time.After(pulse.In(reachEvery))
+		set := a.Assigned()
+		net, _ := pathNetOf(set)
+		peers := reachPeers(set, encrypted)
+		checked := map[swarmnet.NodeID]bool{}
+		for _, p := range peers {
+			checked[p.Node] = true
+		}
+		lost := a.reach.losses()
+		for w := range lost {
+			if w.Encrypted == encrypted && !checked[w.Node] {
+				a.reach.note(w, nil, false)
+			}
+		}
+		if len(peers) > quietPeers {
+			was := entered
+			if entered = a.parts.paths.Entered(); entered == was {
+				peers = fewOf(peers, round, func(n swarmnet.NodeID) bool {
+					_, is := lost[gossip.Way{Node: n, Encrypted: encrypted}]
+					return is
+				})
+			}
+		}
+		net.encrypted = encrypted
+		if a.checkPeers(ctx, &checker, net, peers, round); len(lost) > 0 {
+			a.wakePlan() // for the report
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-next:
+		}
+	}
+}
+
+// reachPeers returns the nodes to which there are such ways. A plain way cannot be checked without a plain ingress
+// network.
+func reachPeers(set swarmnet.AssignmentSet, encrypted bool) []pathmtu.Peer {
+	if net, ok := pathNetOf(set); !ok || encrypted && !overlay.HasTunnel(set) || !encrypted && net.encrypted {
+		return nil
+	}
+	return slices.DeleteFunc(pathmtu.Peers(set), func(p pathmtu.Peer) bool {
+		n := set.Nodes[p.Node]
+		return n.Status.State == swarmnet.NodeDown || encrypted && !n.Description.CanEncrypt()
+	})
+}
+
+// fewOf returns the peers whose turn it is, and those that must be among them.
+func fewOf(peers []pathmtu.Peer, round int, must func(swarmnet.NodeID) bool) (out []pathmtu.Peer) {
+	for i, p := range peers {
+		if (i+round*quietPeers)%len(peers) < quietPeers || must(p.Node) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// checkPeers runs one round. A way is used again as soon as all its packets are answered.
+func (a *Agent) checkPeers(ctx context.Context, c *pathkernel.Checker, net pathNet, peers []pathmtu.Peer, round int) {
+	var checks []pathkernel.Check
+	open, answers := map[swarmnet.NodeID][]int{}, map[swarmnet.NodeID]bool{}
+	for _, p := range peers {
+		for _, size := range a.reach.sizes(gossip.Way{Node: p.Node, Encrypted: net.encrypted}, round) {
+			checks, open[p.Node] = append(checks, pathkernel.Check{To: p, Size: size}), append(open[p.Node], size)
+		}
+	}
+	note := func(n swarmnet.NodeID) {
+		if !a.reach.note(gossip.Way{Node: n, Encrypted: net.encrypted}, open[n], !answers[n]) {
+			return
+		}
+		log := a.cfg.Logger.With("peer", a.Assigned().Nodes[n].Name(), "encrypted", net.encrypted)
+		if len(open[n]) > 0 {
+			log.Warn("the data path does not reach a node: its tasks are avoided", "lost octets", open[n])
+		} else {
+			log.Info("the data path reaches a node again")
+		}
+		a.wakePlan()
+	}
+	if len(checks) == 0 {
+		return
+	}
+	err := a.parts.paths.Check(ctx, c, net, checks, func(i int) {
+		n := checks[i].To.Node
+		answers[n] = true
+		open[n] = slices.DeleteFunc(open[n], func(size int) bool { return size == checks[i].Size })
+		if len(open[n]) == 0 {
+			note(n)
+		}
+	})
+	if err != nil { // the fabric may not exist yet
+		a.cfg.Logger.Debug("the data path is not checked", "err", err)
+		return
+	}
+	for n := range open {
+		note(n)
+	}
+}
+
+// unreached returns the ways to avoid. The routing mesh to every task passes the tunnel if the ingress network does.
+func (a *Agent) unreached(set swarmnet.AssignmentSet) map[gossip.Way]bool {
+	lost := a.reach.losses()
+	if len(lost) == 0 {
+		return nil
+	}
+	out := map[gossip.Way]bool{}
+	net, _ := pathNetOf(set)
+	for w := range lost {
+		out[w] = true
+		out[gossip.Way{Node: w.Node, Encrypted: w.Encrypted && !net.encrypted}] = true
+	}
+	return out
+}
+
+// unreachedNames returns the sorted names of the nodes that the plain or the encrypted data path has not reached for
+// some seconds, and whether any packets arrive there. It leaves out nodes that seem to be down altogether.
+func (a *Agent) unreachedNames(encrypted bool) (names []string, some bool) {
+	for w, l := range a.reach.losses() {
+		n := a.Assigned().Nodes[w.Node]
+		if w.Encrypted == encrypted && n.Status.State == swarmnet.NodeReady && time.Since(l.since) >= reportAfter {
+			names, some = append(names, n.Name()), some || !l.all
+		}
+	}
+	slices.Sort(names)
+	return names, some
+}
+
+// CollectPaths adds the metrics of the ways to other nodes.
+func (a *Agent) CollectPaths(s *metrics.Scrape) {
+	for i, path := range []string{"vxlan", "wireguard"} {
+		names, _ := a.unreachedNames(i == 1)
+		s.Add(metrics.NodesUnreached, float64(len(names)), path)
+	}
+}
+
+// reachFailures returns the failures that report unreached nodes.
+func (a *Agent) reachFailures() (out []swarmnet.PartFailure) {
+	const mostNames = 3
+	var few []string
+	for _, encrypted := range []bool{false, true} {
+		names, some := a.unreachedNames(encrypted)
+		if len(names) == 0 {
+			continue
+		}
+		set := a.Assigned()
+		to := strings.Join(names[:min(len(names), mostNames)], ", ")
+		if len(names) > mostNames {
+			to += fmt.Sprintf(" and %d more", len(names)-mostNames)
+		}
+		part, what := swarmnet.PartDataPath, fmt.Sprintf("VXLAN packets (%d/udp)", set.Cluster.DataPathPort)
+		if net, _ := pathNetOf(set); encrypted {
+			what = fmt.Sprintf("WireGuard packets (%d/udp)", set.Cluster.Encryption.Port)
+			if !net.encrypted {
+				part = swarmnet.PartTunnelPath
+			}
+		}
+		if some {
+			what += " of some sizes"
+		}
+		why := fmt.Sprintf("%s to or from %s are lost", what, to)
+		if 2*len(names) > otherReadyNodes(set) {
+			out = append(out, swarmnet.PartFailure{Part: part, Why: why})
+		} else {
+			few = append(few, why)
+		}
+	}
+	if len(few) > 0 {
+		out = append(out, swarmnet.PartFailure{Part: swarmnet.PartSomePaths, Why: strings.Join(few, "; ")})
+	}
+	return out
+}
