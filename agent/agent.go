@@ -64,6 +64,8 @@ type Agent struct {
 	readings                changes.Log            // used only by plan
 	planner                 desired.Planner        // used only by plan
 	departures              ingress.Departures     // used only by plan
+	hangUps                 hangUps                // used only by plan
+	rejoined                map[joining]time.Time  // used only by plan
 	withoutBridge           int                    // used only by plan: tasks without an address on the bridge network
 	keyErr                  error                  // used only by plan: why the WireGuard key is not saved
 	pruning                 atomic.Bool
@@ -130,9 +132,9 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	a := &Agent{
 		cfg: cfg, parts: p, key: key,
 		wake:    make(chan struct{}, 1),
-		orphans: orphans{},
-		leases:  leases{wake: make(chan struct{}, 1)},
-		cutOff:  cutOffNodes{wake: make(chan struct{}, 1), since: map[swarmnet.NodeID]time.Time{}},
+		orphans: orphans{}, rejoined: map[joining]time.Time{},
+		leases: leases{wake: make(chan struct{}, 1)},
+		cutOff: cutOffNodes{wake: make(chan struct{}, 1), since: map[swarmnet.NodeID]time.Time{}},
 	}
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},

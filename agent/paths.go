@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -28,6 +29,9 @@ type paths interface {
 	Check(ctx context.Context, c *pathkernel.Checker, net pathNet, checks []pathkernel.Check, answered func(int)) error
 	// Entered returns a number that changes if the node has traffic for others.
 	Entered() uint64
+	// Nudger notes the connections of published ports to tasks. It returns a function that nudges their clients, and
+	// the sockets to peers in the sandboxes at some paths.
+	Nudger(tasks, peers map[netip.Addr]bool) func(sandboxes []string) error
 }
 
 // pathNet has the parameters that all paths from this node share.

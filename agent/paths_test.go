@@ -126,3 +126,7 @@ func (wide) Check(_ context.Context, _ *pathkernel.Checker, _ pathNet, all []pat
 	}
 	return nil
 }
+
+func (wide) Nudger(_, _ map[netip.Addr]bool) func([]string) error {
+	return func([]string) error { return nil }
+}

@@ -103,12 +103,14 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	a.reach.follow(want.Overlay)
 	a.parts.resolver.Update(reading)
 	a.departures.Step(reading, time.Now())
+	a.hangUp(ctx, tasks, reading)
 	a.assign(ctx, tasks, set, want, look)
 	if look && r.Live {
 		a.prune(ctx, tasks, present, want)
 		a.PruneParents(ctx)
 		a.pruneAttachments(ctx, tasks)
 		a.releaseOrphans(ctx, tasks, r.Set)
+		a.rejoin(ctx, tasks, set, want.Tasks)
 	}
 	vnis := a.vnis.Load()
 	if vnis == nil || want.Mesh.VNI != 0 && !(*vnis)[want.Mesh.VNI] || want.Mesh.Twin && !(*vnis)[overlay.TwinVNI] {

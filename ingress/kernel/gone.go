@@ -13,7 +13,7 @@ import (
 
 const goneName = "swarmnet_gone"
 
-// Refuse makes the sandbox at the path refuse new connections to addresses that have gone. Without such addresses the
+// Refuse makes the sandbox at the path refuse connections to addresses that have gone. Without such addresses the
 // sandbox has no table for this, so that its packets cost nothing.
 func (k *VIPApplier) Refuse(ctx context.Context, nsPath string, gone ingress.Gone) error {
 	err := withClocks(nsPath, k.cfg.Clocks, func(c *nft.Conn) error {
@@ -37,17 +37,15 @@ func (k *VIPApplier) Refuse(ctx context.Context, nsPath string, gone ingress.Gon
 }
 
 // goneTable works behind both balancers and needs no conntrack. It also refuses the repeated SYN of a client that
-// began to connect before this node knew:
+// began to connect before this node knew, and resets older connections at their next packet:
 //
-//	output: tcp flags ack accept
-//	        ip daddr @gone4 meta l4proto tcp reject with tcp reset
+//	output: ip daddr @gone4 meta l4proto tcp reject with tcp reset
 //	        ip daddr @gone4 reject
 //
 // The elements also expire by themselves, because the next daemon may be of a version that does not know the table.
 func goneTable(gone ingress.Gone) nft.Table {
 	t := nft.Table{Family: nft.INet, Name: goneName}
 	out := nft.Chain{Name: "output", Base: base("filter", unix.NF_INET_LOCAL_OUT, priorityFilter)}
-	out.Rules = []nft.Rule{nft.R(nft.INet, nft.TCPAcknowledges(), nft.Accept())}
 	for _, v6 := range families {
 		s := nft.Set{Name: "gone" + suffix(v6), Key: typeAddr(v6), Timeout: gone.AtMost, Elems: map[string]string{}}
 		for _, a := range gone.Addrs {

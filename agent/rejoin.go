@@ -1,0 +1,42 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
+)
+
+// rejoinPause is the time between two requests of a sandbox to join the same service.
+const rejoinPause = 30 * time.Second
+
+type joining struct {
+	sandbox swarmnet.TaskID
+	service swarmnet.ServiceID
+}
+
+// rejoin makes running sandboxes join the service in their label, if that was removed and has been created again.
+func (a *Agent) rejoin(ctx context.Context, wg *sync.WaitGroup, set swarmnet.AssignmentSet, tasks []desired.Task) {
+	maps.DeleteFunc(a.rejoined, func(_ joining, at time.Time) bool { return time.Since(at) > rejoinPause })
+	for _, t := range tasks {
+		if t.In() != "" || t.Desired != swarmnet.DesireRunning || t.Status.State.Terminal() || t.Stack.Lent {
+			continue
+		}
+		v := desired.Labelled(set, t.Task)
+		if _, asked := a.rejoined[joining{t.ID, v.ID}]; asked || v.ID == "" || !t.Ready {
+			continue
+		}
+		a.rejoined[joining{t.ID, v.ID}] = time.Now()
+		on := slices.IndexFunc(t.Networks, func(n swarmnet.NetworkAttachment) bool { return v.On(n.Network) })
+		wg.Go(func() {
+			_, err := a.session.Attach(ctx, t.ID, t.Name(), t.Spec.Hostname, t.Networks[on], string(v.ID))
+			if err != nil && ctx.Err() == nil {
+				a.cfg.Logger.Warn("a sandbox cannot join its service again", "sandbox", t.Name(), "err", err)
+			}
+		})
+	}
+}

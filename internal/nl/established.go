@@ -1,0 +1,70 @@
+package nl
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/vishvananda/netlink"
+	vnetns "github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+)
+
+// Socket has the ends of a TCP connection.
+type Socket struct{ Local, Remote netip.AddrPort }
+
+// OpenSockets returns the TCP sockets of the namespace that still expect data.
+func (c *Conn) OpenSockets() (out []Socket, err error) {
+	h, err := netlink.NewHandleAt(vnetns.NsHandle(c.ns.FD()), unix.NETLINK_INET_DIAG)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list sockets: %w", err)
+	}
+	defer h.Close()
+	end := func(ip []byte, port uint16) netip.AddrPort {
+		a, _ := netip.AddrFromSlice(ip)
+		return netip.AddrPortFrom(a.Unmap(), port)
+	}
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		list, lerr := h.SocketDiagTCP(family)
+		for _, s := range list {
+			switch id := s.ID; s.State {
+			case netlink.TCP_ESTABLISHED, netlink.TCP_FIN_WAIT1, netlink.TCP_FIN_WAIT2:
+				out = append(out, Socket{end(id.Source, id.SourcePort), end(id.Destination, id.DestinationPort)})
+			}
+		}
+		err = errors.Join(err, lerr)
+	}
+	return out, err
+}
+
+// EstablishedFlows returns the conntrack entries of established TCP connections for which match returns true.
+func (c *Conn) EstablishedFlows(match func(Flow) bool) (out []Flow, err error) {
+	const ctaProtoInfo, ofTCP, tcpState, established = 4, 1, 1, 3 // nfnetlink_conntrack.h, nf_conntrack_tcp.h
+	r, err := openRaw(c.ns, unix.NETLINK_NETFILTER)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open conntrack: %w", err)
+	}
+	defer func() { go r.close() }() // see DeleteFlows
+	found, err := r.dumpFlows(func(f Flow) bool { return f.Proto == unix.IPPROTO_TCP && match(f) })
+	for _, entry := range found {
+		attrs := entry[sizeofNfgenmsg:]
+		if state := nested(attrs, ctaProtoInfo, ofTCP, tcpState); len(state) == 1 && state[0] == established {
+			out = append(out, parseFlow(attrs))
+		}
+	}
+	return out, err
+}
+
+// nested returns the data of the attribute at a path of types, or nil.
+func nested(attrs []byte, path ...uint16) []byte {
+	for _, want := range path {
+		outer := attrs
+		attrs = nil
+		eachAttr(outer, func(typ uint16, data []byte) {
+			if typ == want {
+				attrs = data
+			}
+		})
+	}
+	return attrs
+}
