@@ -21,14 +21,15 @@ import (
 const chaosFor = 100 * time.Second
 
 // TestE2EChaos takes random steps on a lab under load: it powers nodes off, stalls and drains them, cuts their links,
-// stops daemons, deletes rules and devices, creates, scales, updates and removes services, and restores backups. Now
-// and then it repairs everything and pauses. Then every node must agree with its desired state, every name, virtual
-// address and published port must answer on every node, and nothing may be left of removed objects. chaosdata_test.go
-// has the checks of volumes.
+// makes them lose one kind of traffic in one direction, stops daemons, deletes rules and devices, creates, scales,
+// updates and removes services, and restores backups. Now and then it repairs everything and pauses. Then every node
+// must agree with its desired state, every name, virtual address and published port must answer on every node, and
+// nothing may be left of removed objects. chaosdata_test.go has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
 	}
+	needPrograms(t, "nft", "curl")
 	seed, duration := chaosOptions(t, chaosFor)
 	c := newChaos(up(t), seed)
 	for end := time.Now().Add(duration); time.Now().Before(end); {
@@ -104,6 +105,7 @@ func newChaos(c cluster, seed uint64) *chaos {
 	}
 	x.create()
 	x.createKept()
+	x.createEverywhere()
 	x.quiet()
 	x.load = c.start(lab.Outside, "probe", "load", "--rate", "40", "--duration", "24h", "--timeout", clientTimeout, x.url("n1", x.services["s1"]), x.url("n2", x.services["s1"]), x.url("n3", x.services["s1"]))
 	return x
@@ -131,8 +133,10 @@ func (c *chaos) step() {
 	switch n := c.rand.IntN(100); {
 	case n < 20:
 		c.meddle()
-	case n < 40:
+	case n < 33:
 		c.ail()
+	case n < 43:
+		c.losePackets()
 	case n < 55:
 		c.mend()
 	case n < 63:
@@ -251,6 +255,18 @@ func (c *chaos) ail() {
 	}
 }
 
+// losePackets makes a healthy node lose packets. The others must soon answer every request again.
+func (c *chaos) losePackets() {
+	c.t.Helper()
+	node, l := c.pick(threeNodes), randomLoss(c.rand)
+	if c.ails != "" {
+		return
+	}
+	c.ails, c.how, c.cure = node, outage(l.String()), c.lose(node, l)
+	c.say("%s loses %s", node, l)
+	c.say("the others answer after %v", c.awaitServed(c.healthy()...).Round(time.Millisecond))
+}
+
 func (c *chaos) mend() {
 	c.t.Helper()
 	if c.ails == "" {
@@ -277,6 +293,9 @@ func (c *chaos) quiet() {
 		labtest.Eventually(c.t, fmt.Sprintf("%s to have %d tasks", name, c.services[name].replicas), func() error { return c.converged(name) })
 	}
 	c.checkKept()
+	c.awaitRunning("plain", 3)
+	c.awaitRunning("secret", 3)
+	c.awaitServed(threeNodes...)
 	formed := time.Since(began)
 	agreed := c.agree(threeNodes...)
 	for _, name := range c.names() {
@@ -336,7 +355,7 @@ func (c *chaos) leaks(node string) error {
 	}
 	boxes := len(strings.Fields(out))
 	const count = `set -- /run/swarmnet/netns/sb-*; [ -e "$1" ] && echo netns $# || echo netns 0
-echo mounts $(grep -c /run/swarmnet/netns/ /proc/self/mountinfo)
+echo mounts $(grep /run/swarmnet/netns/ /proc/self/mountinfo | grep -vc /crypt)
 echo ports $(nsenter --net=/run/swarmnet/netns/fabric ip -o link | grep -c '^[0-9]*: ve')
 echo shims $(for p in /proc/[0-9]*/cmdline; do tr '\0' ' ' <$p 2>/dev/null; echo; done | grep -cE 'shim( container)? $')
 true`
@@ -356,7 +375,8 @@ func (c *chaos) clear() {
 	c.t.Helper()
 	c.load.stop()
 	<-c.load.done
-	c.control(append([]string{"service", "rm"}, append(c.names(), c.keptServices()...)...)...)
+	c.control(slices.Concat([]string{"service", "rm", "plain", "secret"}, c.names(), c.keptServices())...)
+	c.mustSoon("n1", "network", "rm", "secret")
 	for _, n := range threeNodes {
 		c.must(n, "rm", "-f", "client-"+n)
 	}

@@ -42,11 +42,15 @@ func (b *background) text() string {
 
 // start runs a swarmnet command on a node, at most until the end of the test.
 func (c cluster) start(node string, args ...string) *background {
+	return c.startCommand(node, append([]string{"swarmnet"}, args...)...)
+}
+
+func (c cluster) startCommand(node string, argv ...string) *background {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
 	b := &background{done: make(chan struct{}), stop: cancel}
 	go func() {
 		defer close(b.done)
-		b.code, b.err = c.RunTo(ctx, b, os.Stderr, lab.Command{Node: node, Argv: append([]string{"swarmnet"}, args...)})
+		b.code, b.err = c.RunTo(ctx, b, os.Stderr, lab.Command{Node: node, Argv: argv})
 	}()
 	c.t.Cleanup(func() { cancel(); <-b.done })
 	return b
