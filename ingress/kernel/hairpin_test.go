@@ -144,7 +144,7 @@ func TestKernelPublishedHostIP(t *testing.T) {
 }
 
 func dialBriefly(ns *kerneltest.NS, to string) (c net.Conn, err error) {
-	ns.Do(func() error { c, err = net.DialTimeout("tcp4", to, 500*time.Millisecond); return nil })
+	ns.Do(func() error { c, err = net.DialTimeout("tcp", to, 500*time.Millisecond); return nil })
 	return c, err
 }
 

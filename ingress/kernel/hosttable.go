@@ -47,7 +47,7 @@ func base(kind string, hook uint32, priority int32) *nft.Base {
 //
 // If the host itself connects to 127.0.0.1 or ::1, the packet leaves it with a loopback address. route_localnet on
 // the link allows this for IPv4, and a local route on the link for ::1 (see overlay/kernel). The rewritten source
-// address lets the replies return.
+// address lets the replies return (see clientChains).
 //
 // No other packet with a loopback destination may arrive on the link. IPv6 already drops such packets. IPv4 packets
 // are dropped in two places, so that forwarded packets cost nothing: before any NAT rule can redirect them (first),
@@ -78,13 +78,6 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 		add(nft.CTInvalid(), nft.GotoChain(invalid.Name)),
 		add(nft.CTNew(), nft.L4Proto(unix.IPPROTO_TCP), nft.In("held", nft.FieldProto, nft.FieldPort), nft.Live(), nft.RejectTCP()),
 		add(nft.CTNew(), nft.In("held", nft.FieldProto, nft.FieldPort), nft.Live(), nft.Reject()),
-	}}
-	post := nft.Chain{Name: "postrouting", Base: base("nat", unix.NF_INET_POST_ROUTING, prioritySrcNAT), Rules: []nft.Rule{
-		add(nft.OIFName(cfg.HostLink), nft.NFProto(false), nft.SaddrLoopback(), nft.Masquerade()),
-		add(nft.OIFName(cfg.HostLink), nft.NFProto(true), nft.SaddrLoopback6(), nft.Masquerade()),
-		// If a task connects to a port published on its own node, the packet returns over the same link. The fabric
-		// would drop a packet with its own source address.
-		add(nft.IIFName(cfg.HostLink), nft.OIFName(cfg.HostLink), nft.Masquerade()),
 	}}
 	for _, p := range ports {
 		if !p.HostIP.IsValid() {
@@ -126,6 +119,6 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 				add(nft.NFProto(v6), nft.InProtoPortDaddr(heldAt.Name, v6), nft.Live(), nft.DNATMap(v6, true, pubAt.Name, nft.FieldProto, nft.FieldPort, nft.FieldDaddr(v6))))
 		}
 	}
-	t.Chains = []nft.Chain{first, pre, out, in, answers, invalid, post}
+	t.Chains = append([]nft.Chain{first, pre, out, in, answers, invalid}, clientChains(cfg)...)
 	return t
 }

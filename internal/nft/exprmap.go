@@ -180,10 +180,3 @@ func EtherDaddrMap(set string, f field) Part {
 func InProtoPortDaddr(set string, v6 bool) Part {
 	return In(set, FieldProto, FieldPort, FieldDaddr(v6))
 }
-
-// SaddrLoopback6 is `ip6 saddr ::1`. The packet must be IPv6.
-func SaddrLoopback6() Part {
-	one := make([]byte, 16)
-	one[15] = 1
-	return part(loadAddr(true, false, reg0), compare(expr.CmpOpEq, one))
-}

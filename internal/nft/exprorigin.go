@@ -9,15 +9,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CTOriginalDaddrIn is `ct original ip daddr PREFIX`, or the same with ip6. It matches the destination of a connection
-// before any translation. The prefix must not be empty. The library cannot encode this key with a direction.
-func CTOriginalDaddrIn(p netip.Prefix) Part {
-	key, addr := uint32(unix.NFT_CT_DST_IP), p.Masked().Addr().AsSlice()
-	if p.Addr().Is6() {
+// loadOriginal loads the source or destination address that a connection had before any translation. The library cannot
+// encode these keys with a direction.
+func loadOriginal(v6, dst bool) []byte {
+	key := uint32(unix.NFT_CT_SRC_IP)
+	switch {
+	case v6 && dst:
 		key = unix.NFT_CT_DST_IP6
+	case v6:
+		key = unix.NFT_CT_SRC_IP6
+	case dst:
+		key = unix.NFT_CT_DST_IP
 	}
-	ct := slices.Concat(text(unix.NFTA_EXPR_NAME, "ct"), nest(unix.NFTA_EXPR_DATA,
+	return slices.Concat(text(unix.NFTA_EXPR_NAME, "ct"), nest(unix.NFTA_EXPR_DATA,
 		num(unix.NFTA_CT_KEY, key), num(unix.NFTA_CT_DREG, reg0), attr(unix.NFTA_CT_DIRECTION, []byte{0})))
+}
+
+// CTOriginalSaddrIn and CTOriginalDaddrIn are `ct original ip saddr PREFIX` and `ct original ip daddr PREFIX`, or the
+// same with ip6. The prefix must not be empty.
+func CTOriginalSaddrIn(p netip.Prefix) Part { return originalWithin(p, false) }
+func CTOriginalDaddrIn(p netip.Prefix) Part { return originalWithin(p, true) }
+
+func originalWithin(p netip.Prefix, dst bool) Part {
+	ct, addr := loadOriginal(p.Addr().Is6(), dst), p.Masked().Addr().AsSlice()
 	var rest []expr.Any
 	if p.Bits()%8 == 0 { // as nft(8) encodes it
 		addr = addr[:p.Bits()/8]
@@ -27,6 +41,21 @@ func CTOriginalDaddrIn(p netip.Prefix) Part {
 	}
 	rest = append(rest, compare(expr.CmpOpEq, addr))
 	return func(f Family) [][]byte { return append([][]byte{ct}, build(f, rest...)...) }
+}
+
+// KeepSaddr is `snat ip to ip saddr`, or the same with ip6. Later chains then cannot translate the source. The packet
+// must have that family.
+func KeepSaddr(v6 bool) Part { return part(loadAddr(v6, false, reg0), snat(v6)) }
+
+// SNATToOriginalDaddr is `snat ip to ct original ip daddr`, or the same with ip6. The packet must have that family.
+func SNATToOriginalDaddr(v6 bool) Part {
+	return func(f Family) [][]byte { return append([][]byte{loadOriginal(v6, true)}, build(f, snat(v6))...) }
+}
+
+func snat(v6 bool) *expr.NAT {
+	nat := dnat(v6)
+	nat.Type = expr.NATTypeSourceNAT
+	return nat
 }
 
 // CTSNAT is `ct status snat`, for connections with a translated source.

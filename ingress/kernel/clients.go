@@ -1,0 +1,58 @@
+package kernel
+
+import (
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/nft"
+)
+
+// priorityFirstNAT is the lowest priority that the kernel allows for a chain of type nat. priorityAfterNAT is after all
+// such chains, whatever their priority.
+const (
+	priorityFirstNAT = -199
+	priorityAfterNAT = 300
+)
+
+// clientChains returns the host's chains that decide on the source address of connections to the fabric. The first
+// chain that translates a source decides, in nftables and iptables alike. So a translation to the same address keeps
+// the masquerade rules of other programs away:
+//
+//	clients: oifname != swarmnet0 accept
+//	         ip saddr 127.0.0.0/8 masquerade
+//	         iifname swarmnet0 snat ip to ct original ip daddr  a sandbox; else the fabric would see itself
+//	         snat ip to ip saddr
+//
+// Policies take the address of the host's end for loopback. If another chain has given it to a client nevertheless,
+// the connection is dropped:
+//
+//	translated: ct state new oifname swarmnet0 goto opening
+//	opening:    ip saddr 169.254.77.1 goto loopback
+//	loopback:   iif != 0 drop  forwarded
+//	            ct original ip saddr 127.0.0.0/8 accept
+//	            ct original ip saddr 169.254.77.1 accept
+//	            drop
+func clientChains(cfg Config) []nft.Chain {
+	add := func(c *nft.Chain, parts ...nft.Part) { c.Rules = append(c.Rules, nft.R(nft.INet, parts...)) }
+	clients := nft.Chain{Name: "clients", Base: base("nat", unix.NF_INET_POST_ROUTING, priorityFirstNAT)}
+	translated := nft.Chain{Name: "translated", Base: base("filter", unix.NF_INET_POST_ROUTING, priorityAfterNAT)}
+	opening, loopback := nft.Chain{Name: "opening"}, nft.Chain{Name: "loopback"}
+	add(&clients, nft.OIFNot(cfg.HostLink), nft.Accept())
+	add(&translated, nft.CTNew(), nft.OIFName(cfg.HostLink), nft.GotoChain(opening.Name))
+	add(&loopback, nft.IIFIsNot(0), nft.Drop())
+	for _, a := range cfg.HostAddrs {
+		v6, end, lo := a.Is6(), netip.PrefixFrom(a, a.BitLen()), netip.MustParsePrefix("127.0.0.0/8")
+		if v6 {
+			lo = netip.MustParsePrefix("::1/128")
+		}
+		add(&clients, nft.SaddrIn(lo), nft.Masquerade())
+		add(&clients, nft.NFProto(v6), nft.IIFName(cfg.HostLink), nft.SNATToOriginalDaddr(v6))
+		add(&clients, nft.NFProto(v6), nft.KeepSaddr(v6))
+		add(&opening, nft.SaddrIn(end), nft.GotoChain(loopback.Name))
+		add(&loopback, nft.CTOriginalSaddrIn(lo), nft.Accept())
+		add(&loopback, nft.CTOriginalSaddrIn(end), nft.Accept())
+	}
+	add(&loopback, nft.Drop())
+	return []nft.Chain{clients, translated, opening, loopback}
+}
