@@ -111,7 +111,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 			unseen = append(unseen, doctor.Finding{Check: "subnets", Found: "cannot be looked at: " + err.Error()})
 		}
 	}
-	f.Balancer, f.BalancerWhy = balancing(down == "", running.Balancer)
+	addBalancer(&f, running.Balancer)
 	f.Skipped = append(f.Skipped, unseen...)
 	return doctor.Examine(f)
 }
@@ -203,16 +203,16 @@ func nodePorts(sight look.Config, gossip uint16, api string) []firewall.Port {
 	return out
 }
 
-// balancing returns the node's balancer and the reason for that choice. If the daemon does not run, it returns the
-// choice of a daemon with default settings. Both are empty if the probe fails.
-func balancing(runs bool, b agent.Balancing) (by, why string) {
-	if !runs {
+// addBalancer adds the node's balancer and the reason for that choice. If the daemon does not run, it adds the choice
+// of a daemon with default settings, unless the probe fails.
+func addBalancer(f *doctor.Facts, b agent.Balancing) {
+	if f.Daemon != "" {
 		var err error
 		if b, err = agent.WouldBalance(); err != nil {
-			return "", ""
+			return
 		}
 	}
-	return b.String(), b.Why()
+	f.Balancer, f.BalancerWhy, f.VIPBalancer = b.String(), b.Why(), b.ForVIPs()
 }
 
 // kernelFeatures returns the names of the kernel features that sandboxes and networks need and this kernel has. It logs

@@ -75,6 +75,9 @@ func balancer(f Facts) []Finding {
 	if f.Daemon != "" {
 		found = fmt.Sprintf("a daemon would balance by %s: %s", f.Balancer, f.BalancerWhy)
 	}
+	if f.VIPBalancer != "" && f.VIPBalancer != f.Balancer {
+		found = strings.Replace(found, " and virtual addresses", "", 1) + "; virtual addresses by " + f.VIPBalancer
+	}
 	return one("balancer", OK, found, "")
 }
 

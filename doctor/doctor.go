@@ -73,6 +73,8 @@ type Facts struct {
 	// Balancer is the load balancer of this node, and BalancerWhy the reason for that choice. If the daemon does not
 	// run, they describe the choice that it would make. Empty means unknown.
 	Balancer, BalancerWhy string
+	// VIPBalancer is the balancer of virtual addresses. Empty means Balancer.
+	VIPBalancer string
 	// Degraded has a message for each published port that this node cannot publish, with the program that uses the
 	// port.
 	Degraded []string

@@ -58,6 +58,10 @@ func TestBalancerIsReported(t *testing.T) {
 			t.Errorf("daemon %q: %q, want %q", down, got, want)
 		}
 	}
+	f.Daemon, f.Balancer, f.BalancerWhy, f.VIPBalancer = "", "ipvs rr", "it is there", "nft"
+	if got := told(); got[0] != "published ports are balanced by ipvs rr: it is there; virtual addresses by nft" {
+		t.Errorf("with two balancers: %q", got)
+	}
 	if f.Balancer = ""; len(told()) != 0 {
 		t.Errorf("nothing is known, and it says %q", told())
 	}

@@ -158,7 +158,15 @@ func TestE2EBalancerIsTold(t *testing.T) {
 		}
 		return r.Stdout
 	}
-	if got := doctor(); !strings.Contains(got, "balancer: published ports and virtual addresses are balanced by "+by+": "+why+"\n") {
+	want := "published ports and virtual addresses are balanced by " + by + ": " + why
+	if missing == nil {
+		const vips = "; virtual addresses by nft"
+		if by+": "+why == auto {
+			want = "published ports are balanced by " + auto + vips
+		}
+		auto += vips
+	}
+	if got := doctor(); !strings.Contains(got, "balancer: "+want+"\n") {
 		t.Errorf("doctor says %s", got)
 	}
 	if err := c.Stop("n1", true); err != nil {

@@ -19,7 +19,7 @@ type Balancer interface {
 	RemovePorts(ctx context.Context, fabricNS string, addrs []netip.Addr) error
 	// Name returns the name of the balancer, with its scheduler if it has one: "ipvs rr", "nft".
 	Name() string
-	// Told reports whether the kernel sends events for all changes of the balancer's objects. Otherwise they must be
+	// Told reports whether the kernel sends events for all changes of the objects of VIPs. Otherwise they must be
 	// polled.
 	Told() bool
 }

@@ -10,6 +10,7 @@ import (
 // Choice is the choice of a Balancer for a node. The zero value is nftables.
 type Choice struct {
 	scheduler ipvs.Scheduler
+	portsOnly bool // IPVS leaves virtual addresses to nftables
 	why       string
 }
 
@@ -19,17 +20,29 @@ func (c Choice) String() string { return c.New(nil).Name() }
 // Why returns the reason of the choice: a flag, or a feature that the kernel has or lacks.
 func (c Choice) Why() string { return c.why }
 
+// ForVIPs returns the name of the balancer of virtual addresses.
+func (c Choice) ForVIPs() string {
+	if c.portsOnly {
+		return Choice{}.String()
+	}
+	return c.String()
+}
+
 // New returns the Balancer. See NewNFTables for the clocks.
 func (c Choice) New(clocks *nft.Clocks) Balancer {
-	if c.scheduler == "" {
+	switch {
+	case c.scheduler == "":
 		return NewNFTables(clocks)
+	case c.portsOnly:
+		return portsByIPVS{NewIPVS(c.scheduler, clocks)}
 	}
 	return NewIPVS(c.scheduler, clocks)
 }
 
 // Choose returns the balancer for the flags --balancer and --ipvs-scheduler. wish is "ipvs", "nft", or "auto", which
-// selects IPVS if the kernel has everything that it needs. A scheduler also selects IPVS; if it is empty, IPVS uses
-// rr. If the kernel lacks a requested feature, the error names the kernel's option.
+// selects IPVS for published ports if the kernel has everything that it needs. "ipvs" or a scheduler selects IPVS for
+// virtual addresses, too. The default scheduler is rr. If the kernel lacks a requested feature, the error names the
+// kernel's option.
 func Choose(wish, scheduler string) (Choice, error) {
 	named := scheduler != ""
 	if !named {
@@ -54,11 +67,11 @@ func Choose(wish, scheduler string) (Choice, error) {
 		}
 		switch {
 		case missing == nil && wish == "ipvs":
-			return Choice{s, "--balancer ipvs asks for it"}, nil
+			return Choice{scheduler: s, why: "--balancer ipvs asks for it"}, nil
 		case missing == nil && named:
-			return Choice{s, fmt.Sprintf("--ipvs-scheduler %s asks for it", s)}, nil
+			return Choice{scheduler: s, why: fmt.Sprintf("--ipvs-scheduler %s asks for it", s)}, nil
 		case missing == nil:
-			return Choice{s, "this kernel has IPVS"}, nil
+			return Choice{scheduler: s, portsOnly: true, why: "this kernel has IPVS"}, nil
 		case wish == "ipvs":
 			return Choice{}, fmt.Errorf("--balancer ipvs: %w; use --balancer nft, or auto", missing)
 		case named:

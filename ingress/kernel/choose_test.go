@@ -52,8 +52,8 @@ func TestKernelChooseByWhatIsThere(t *testing.T) {
 		}
 	}
 	if missing == nil {
-		if auto.String() != "ipvs rr" {
-			t.Errorf("auto took %s", auto.String())
+		if auto.String() != "ipvs rr" || auto.ForVIPs() != "nft" || !auto.New(nil).Told() {
+			t.Errorf("auto took %s, and %s for virtual addresses", auto.String(), auto.ForVIPs())
 		}
 		return
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
 	"github.com/swarmnet/swarmnet/internal/nft"
@@ -19,7 +21,7 @@ import (
 type IPVS struct {
 	scheduler ipvs.Scheduler
 	nft       *NFTables
-	hide      map[string]*tableCache[struct{}] // by namespace path
+	hide      map[string]*tableCache[portTableInput] // by namespace path
 	marks     map[string]*tableCache[markTableInput]
 	ports     *serviceCache[portTableInput]
 	vips      *serviceCache[markTableInput]
@@ -28,7 +30,8 @@ type IPVS struct {
 // NewIPVS returns a balancer that uses one scheduler for all services. See NewNFTables for the clocks.
 func NewIPVS(s ipvs.Scheduler, clocks *nft.Clocks) *IPVS {
 	return &IPVS{
-		scheduler: s, nft: NewNFTables(clocks), hide: map[string]*tableCache[struct{}]{}, marks: map[string]*tableCache[markTableInput]{},
+		scheduler: s, nft: NewNFTables(clocks),
+		hide: map[string]*tableCache[portTableInput]{}, marks: map[string]*tableCache[markTableInput]{},
 		ports: newServiceCache(true, portTableInput.equal, func(b portTableInput) ipvs.Table { return portServices(b.addrs, b.ports, s) }),
 		vips:  newServiceCache(false, markTableInput.equal, func(m markTableInput) ipvs.Table { return vipServices(m, s) }),
 	}
@@ -40,14 +43,55 @@ func (b *IPVS) Name() string { return "ipvs " + string(b.scheduler) }
 // Told implements Balancer. The kernel sends no events for changes in IPVS.
 func (b *IPVS) Told() bool { return false }
 
-// Ports implements Balancer.
+// Ports implements Balancer. nftables takes the connections of ports that share a target, before IPVS sees them. Their
+// services stay, for connections from the time before.
 func (b *IPVS) Ports(ctx context.Context, ns string, addrs []netip.Addr, ports []ingress.Port) (int, error) {
-	return ensureServices(ctx, b.ports, ns, oursInFabric(addrs), portTableInput{addrs, ports}, func() (int, error) {
+	want := portTableInput{addrs, ports}
+	return ensureServices(ctx, b.ports, ns, oursInFabric(addrs), want, func() (int, error) {
 		// This table replaces the one of the nftables balancer.
-		return ensureIn(ctx, b.nft, withKept, b.hide, ns, struct{}{}, func(a, b struct{}) (struct{}, struct{}) { return a, b }, func(struct{}) []nft.Table {
-			return []nft.Table{hideTable()}
+		return ensureIn(ctx, b.nft, withKept, b.hide, ns, want, restrictShared, func(w portTableInput) []nft.Table {
+			t := hideTable()
+			if shared := sharingTargets(w.ports); len(shared) > 0 {
+				picks := portTable(w.addrs, shared)
+				t.Sets, t.Chains = picks.Sets, append(t.Chains, picks.Chains...)
+			}
+			return []nft.Table{t}
 		})
 	})
+}
+
+// restrictShared returns the ports that share a target, unless both inputs are equal.
+func restrictShared(a, b portTableInput) (portTableInput, portTableInput) {
+	if a.equal(b) {
+		return portTableInput{}, portTableInput{}
+	}
+	a.ports, b.ports = sharingTargets(a.ports), sharingTargets(b.ports)
+	return a, b
+}
+
+// sharingTargets returns the ports that lead to the same port of a task as another one. IPVS identifies a reply only by
+// its addresses and ports, so it would mix up connections to them from one source port (kubernetes#107249).
+func sharingTargets(ports []ingress.Port) (out []ingress.Port) {
+	type target struct {
+		proto swarmnet.Protocol
+		to    ingress.Backend
+	}
+	first, shares := map[target]int{}, make([]bool, len(ports))
+	for i, p := range ports {
+		for _, b := range slices.Concat(p.Backends, p.Draining, p.Lost) {
+			if other, taken := first[target{p.Protocol, b}]; taken {
+				shares[i], shares[other] = true, true
+			} else {
+				first[target{p.Protocol, b}] = i
+			}
+		}
+	}
+	for i, p := range ports {
+		if shares[i] {
+			out = append(out, p)
+		}
+	}
+	return out
 }
 
 // VIPs implements Balancer. A sandbox that has never had virtual addresses gets no objects, as with nftables.
@@ -70,6 +114,16 @@ func (b *IPVS) VIPs(ctx context.Context, ns string, vips ingress.VIPs) (int, err
 func (b *IPVS) RemovePorts(ctx context.Context, ns string, addrs []netip.Addr) error {
 	return b.nft.RemovePorts(ctx, ns, addrs)
 }
+
+// portsByIPVS is IPVS that leaves virtual addresses to nftables. With IPVS, a sandbox cannot use one source port for a
+// virtual address and for the chosen task's own address (kubernetes#90042). Each sandbox must also be polled.
+type portsByIPVS struct{ *IPVS }
+
+func (b portsByIPVS) VIPs(ctx context.Context, ns string, vips ingress.VIPs) (int, error) {
+	return b.nft.VIPs(ctx, ns, vips)
+}
+
+func (b portsByIPVS) Told() bool { return b.nft.Told() }
 
 // ensureServices adds services, then calls lead to direct packets to them, and then removes the services that are no
 // longer used.
@@ -102,10 +156,13 @@ func ensureServices[T any](ctx context.Context, s *serviceCache[T], ns string, o
 	return changes, nil
 }
 
-// retire removes the IPVS objects of another balancer, except for destinations that still have connections. Those get
-// no new connections. clean is true if nothing is left. Only connections of a task to itself through its own
-// service's virtual address are lost, because they need the chain `local` of markTable.
-func retire(ctx context.Context, ns string, ours func(ipvs.Key) bool) (changes int, clean bool, err error) {
+// shrink changes our services in a namespace to keep(services). left reports whether any remain.
+func shrink(ctx context.Context, ns string, ours func(ipvs.Key) bool, keep func(ipvs.Table) ipvs.Table) (
+	changes int, left bool, err error,
+) {
+	if !ipvs.Loaded() {
+		return 0, false, nil
+	}
 	c, err := ipvs.Open(ns)
 	if err != nil {
 		return 0, false, err
@@ -113,32 +170,12 @@ func retire(ctx context.Context, ns string, ours func(ipvs.Key) bool) (changes i
 	defer c.Close()
 	have, err := c.Observe(ours)
 	if errors.Is(err, unix.EPERM) { // IPVS is not available in this user namespace, so it has no objects of ours
-		return 0, true, nil
+		return 0, false, nil
 	}
 	if err != nil {
 		return 0, false, err
 	}
-	changes, err = c.Apply(ctx, ipvs.Diff(have, ipvs.Retired(have)))
-	return changes, len(have) == 0, err
-}
-
-// removeServices removes all of our services, even if they have connections.
-func removeServices(ctx context.Context, ns string, ours func(ipvs.Key) bool) error {
-	if !ipvs.Loaded() {
-		return nil
-	}
-	c, err := ipvs.Open(ns)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	have, err := c.Observe(ours)
-	if err != nil {
-		if errors.Is(err, unix.EPERM) {
-			return nil
-		}
-		return err
-	}
-	_, err = c.Apply(ctx, ipvs.Diff(have, nil))
-	return err
+	want := keep(have)
+	changes, err = c.Apply(ctx, ipvs.Diff(have, want))
+	return changes, len(want) > 0, err
 }

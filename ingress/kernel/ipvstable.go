@@ -189,6 +189,16 @@ func markTable(m markTableInput) nft.Table {
 	return t
 }
 
+// afterIPVSChain does the work of markTable's chain local, for connections that IPVS has left to nftables' table:
+//
+//	local (route output): ct status ! dnat oifname != lo fib daddr type local meta mark set 0x77ffffff
+func afterIPVSChain() nft.Chain {
+	const noService = markOurs | (1<<24 - 1)
+	return nft.Chain{Name: "local", Base: base("route", unix.NF_INET_LOCAL_OUT, priorityAfterIPVS), Rules: []nft.Rule{
+		nft.R(nft.INet, nft.CTNotDNAT(), nft.OIFNot("lo"), nft.DaddrLocal(), nft.SetMark(noService)),
+	}}
+}
+
 // hiddenProto is a bit that changes the protocol number of a packet to one that IPVS does not balance.
 const hiddenProto = 0x40
 

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/plan"
 )
 
 // Names of the balancer's tables, in the fabric and in sandboxes.
@@ -43,7 +44,7 @@ type NFTables struct {
 
 	mu         sync.Mutex
 	ports      map[string]*tableCache[portTableInput] // by namespace path
-	vips       map[string]*tableCache[ingress.VIPs]
+	vips       map[string]*tableCache[vipTableInput]
 	noIPVSLeft map[string]bool // by namespace path: no IPVS objects are left
 }
 
@@ -53,13 +54,22 @@ type portTableInput struct {
 	ports []ingress.Port
 }
 
+// vipTableInput is the input of a sandbox's table. afterIPVS is set while IPVS still has connections there.
+type vipTableInput struct {
+	vips      ingress.VIPs
+	afterIPVS bool
+}
+
 // NewNFTables returns the balancer. The clocks are shared with other users of our tables in the same namespaces. nil
 // means that there are none.
 func NewNFTables(clocks *nft.Clocks) *NFTables {
 	if clocks == nil {
 		clocks = &nft.Clocks{}
 	}
-	return &NFTables{clocks: clocks, noIPVSLeft: map[string]bool{}, ports: map[string]*tableCache[portTableInput]{}, vips: map[string]*tableCache[ingress.VIPs]{}}
+	return &NFTables{
+		clocks: clocks, noIPVSLeft: map[string]bool{},
+		ports: map[string]*tableCache[portTableInput]{}, vips: map[string]*tableCache[vipTableInput]{},
+	}
 }
 
 // Name implements Balancer.
@@ -76,7 +86,7 @@ func (n *NFTables) Ports(ctx context.Context, ns string, addrs []netip.Addr, por
 	if err != nil {
 		return changes, err
 	}
-	retired, err := n.retire(ctx, ns, oursInFabric(addrs))
+	retired, _, err := n.retire(ctx, ns, oursInFabric(addrs), ipvs.Retired)
 	return changes + retired, err
 }
 
@@ -93,12 +103,34 @@ func (n *NFTables) VIPs(ctx context.Context, ns string, vips ingress.VIPs) (int,
 			return 0, err
 		}
 	}
-	changes, err := ensureIn(ctx, n, withClocks, n.vips, ns, vips, restrictVIPs, func(v ingress.VIPs) []nft.Table { return []nft.Table{vipsTable(v)} })
+	_, left, err := n.retire(ctx, ns, oursInSandbox, func(all ipvs.Table) ipvs.Table { return all })
 	if err != nil {
+		return 0, err
+	}
+	changes, err := n.ensureVIPs(ctx, ns, vipTableInput{vips, left})
+	if err != nil || !left {
 		return changes, err
 	}
-	retired, err := n.retire(ctx, ns, oursInSandbox)
-	return changes + retired, err
+	retired, left, err := n.retire(ctx, ns, oursInSandbox, ipvs.Retired)
+	if err != nil || left || plan.From(ctx).IsDry() {
+		return changes + retired, err
+	}
+	last, err := n.ensureVIPs(ctx, ns, vipTableInput{vips: vips})
+	return changes + retired + last, err
+}
+
+func (n *NFTables) ensureVIPs(ctx context.Context, ns string, want vipTableInput) (int, error) {
+	restrict := func(a, b vipTableInput) (vipTableInput, vipTableInput) {
+		a.vips, b.vips = restrictVIPs(a.vips, b.vips)
+		return a, b
+	}
+	return ensureIn(ctx, n, withClocks, n.vips, ns, want, restrict, func(w vipTableInput) []nft.Table {
+		t := vipsTable(w.vips)
+		if w.afterIPVS {
+			t.Chains = append(t.Chains, afterIPVSChain())
+		}
+		return []nft.Table{t}
+	})
 }
 
 func (n *NFTables) hasVIPTable(ns string) (there bool, err error) {
@@ -115,25 +147,28 @@ func (n *NFTables) RemovePorts(ctx context.Context, ns string, addrs []netip.Add
 	if err := withNFT(ns, func(c *nft.Conn) error { return c.Remove(nft.INet, balancerTable) }); err != nil {
 		return err
 	}
-	return removeServices(ctx, ns, oursInFabric(addrs))
+	_, _, err := shrink(ctx, ns, oursInFabric(addrs), func(ipvs.Table) ipvs.Table { return nil })
+	return err
 }
 
-// retire removes the remaining IPVS objects of a namespace, as soon as they have no connections.
-func (n *NFTables) retire(ctx context.Context, ns string, ours func(ipvs.Key) bool) (int, error) {
+// retire is shrink for the objects that IPVS has left. It does not read a namespace again that has none.
+func (n *NFTables) retire(ctx context.Context, ns string, ours func(ipvs.Key) bool, keep func(ipvs.Table) ipvs.Table) (
+	changes int, left bool, err error,
+) {
 	n.mu.Lock()
-	clean := n.noIPVSLeft[ns] || !ipvs.Loaded()
+	clean := n.noIPVSLeft[ns]
 	n.mu.Unlock()
 	if clean {
-		return 0, nil
+		return 0, false, nil
 	}
-	changes, clean, err := retire(ctx, ns, ours)
+	changes, left, err = shrink(ctx, ns, ours, keep)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.noIPVSLeft) >= maxMemos {
 		clear(n.noIPVSLeft)
 	}
-	n.noIPVSLeft[ns] = clean
-	return changes, err
+	n.noIPVSLeft[ns] = err == nil && !left && changes == 0
+	return changes, left, err
 }
 
 // ensureIn updates the tables of a namespace. Only one goroutine may use a namespace at a time.

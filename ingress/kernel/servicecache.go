@@ -52,7 +52,10 @@ func (s *serviceCache[T]) diff(c *ipvs.Conn, ns string, ours func(ipvs.Key) bool
 		clear(s.last)
 	}
 	s.last[ns] = cachedServices[T]{want, table.Digest()}
-	return ipvs.Diff(have, table), nil
+	if s.open {
+		return ipvs.Diff(have, table), nil
+	}
+	return spreadFirst(ns, have, table), nil
 }
 
 // of returns the last desired state of a namespace.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/moby/ipvs"
+	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/plan"
@@ -25,6 +26,10 @@ var sysctls = [][2]string{
 	// Packets of an unknown TCP connection go to some destination, which resets it. Otherwise the client would hang.
 	{"net/ipv4/vs/sloppy_tcp", "1"},
 }
+
+// noEstimation stops a timer that computes rates, which nothing reads. The setting exists since Linux 5.16, and is
+// read-only in a user namespace.
+var noEstimation = [2]string{"net/ipv4/vs/run_estimation", "0"}
 
 // refusals are settings of the fabric, to which clients of other hosts connect
 // (Documentation/networking/ip-sysctl.rst). If a service has no destination, IPVS refuses a client by an ICMP error.
@@ -51,6 +56,9 @@ func (c *Conn) EnsureSettings(ctx context.Context, path string, open bool) (chan
 	}
 	if !ns.HasIPv6() {
 		want = slices.DeleteFunc(slices.Clone(want), func(s [2]string) bool { return strings.HasPrefix(s[0], "net/ipv6/") })
+	}
+	if ns.NS().Do(func() error { return unix.Access("/proc/sys/"+noEstimation[0], unix.W_OK) }) == nil {
+		want = append(slices.Clip(want), noEstimation)
 	}
 	other, err := ns.OtherSysctls(want)
 	if err != nil {
