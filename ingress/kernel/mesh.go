@@ -17,13 +17,14 @@ import (
 // MeshApplier applies the published ports of a node to the kernel. Only one goroutine may use it at a time, except for
 // Degraded and Held.
 type MeshApplier struct {
-	cfg    Config
-	holder *Holder
-	host   tableCache[hostWant]
-	fabric tableCache[fabricWant]
-	bridge tableCache[ingress.Mesh]
-	routes madeRoutes
-	flows  *flowWant // input of the last search for stale conntrack entries; nil: none yet
+	cfg     Config
+	holder  *Holder
+	host    tableCache[hostWant]
+	fabric  tableCache[fabricWant]
+	bridge  tableCache[ingress.Mesh]
+	routes  madeRoutes
+	flows   *flowWant   // input of the last search for stale conntrack entries; nil: none yet
+	sources sourcePorts // the same
 }
 
 // hostWant and fabricWant are the inputs of the host's and the fabric's tables.
@@ -34,9 +35,10 @@ type hostWant struct {
 }
 
 type fabricWant struct {
-	mesh  ingress.Mesh
-	ports []ingress.Port
-	own   []netip.Addr
+	mesh    ingress.Mesh
+	ports   []ingress.Port
+	own     []netip.Addr
+	sources sourcePorts
 }
 
 // NewMeshApplier returns a MeshApplier for cfg. It changes nothing yet.
@@ -58,14 +60,15 @@ func (k *MeshApplier) Reconcile(ctx context.Context, m ingress.Mesh) (changes in
 		return 0, fmt.Errorf("mesh: %w", err)
 	}
 	inside, called := inFabric(ports)
-	changes, refused, err := k.ensureFabric(ctx, fabricWant{m, ports, own})
+	want := fabricWant{m, ports, own, sourcePortsOf(k.cfg, m.Node, ports, called)}
+	changes, refused, err := k.ensureFabric(ctx, want)
 	if err != nil {
 		return changes, fmt.Errorf("mesh: %w", errors.Join(refused, err))
 	}
 	for _, step := range []func() (int, error){
 		func() (int, error) { return k.cfg.Balancer.Ports(ctx, k.cfg.FabricNS, k.cfg.FabricAddrs, inside) },
 		func() (int, error) { return k.ensureHost(ctx, hostWant{ports, called, k.sparedOf(ports)}) },
-		func() (int, error) { return k.forgetFlows(ctx, m, ports, own) },
+		func() (int, error) { return k.forgetFlows(ctx, want) },
 	} {
 		n, err := step()
 		changes += n
@@ -132,7 +135,8 @@ func restrictHost(a, b hostWant) (hostWant, hostWant) {
 func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes int, refused, err error) {
 	packets := func(c *nft.Conn) (int, error) {
 		return k.fabric.ensure(ctx, c, w, restrictFabric, func(w fabricWant) []nft.Table {
-			return []nft.Table{fabricTable(k.cfg, w.mesh), hairpinTable(k.cfg.Uplink, w.mesh, w.ports, w.own)}
+			t := w.sources.addTo(fabricTable(k.cfg, w.mesh), k.cfg.Uplink)
+			return []nft.Table{t, hairpinTable(k.cfg.Uplink, w.mesh, w.ports, w.own)}
 		})
 	}
 	frames := func(c *nft.Conn) (int, error) {
@@ -167,36 +171,38 @@ func restrictNothing(a, b ingress.Mesh) (ingress.Mesh, ingress.Mesh) { return a,
 func restrictFabric(a, b fabricWant) (fabricWant, fabricWant) {
 	a.ports, b.ports = restrictPorts(a.ports, b.ports)
 	a.mesh.Direct, b.mesh.Direct = ordered.Differ(a.mesh.Direct, b.mesh.Direct, ingress.Direct.Compare)
+	a.sources, b.sources = a.sources.differ(b.sources)
 	a.mesh.Ports, a.mesh.Tasks, b.mesh.Ports, b.mesh.Tasks = nil, nil, nil, nil // these are in no table
 	return a, b
 }
 
 // forgetFlows deletes stale conntrack entries, if there may be more of them than after the last call.
-func (k *MeshApplier) forgetFlows(ctx context.Context, m ingress.Mesh, ports []ingress.Port, own []netip.Addr) (changes int, err error) {
+func (k *MeshApplier) forgetFlows(ctx context.Context, w fabricWant) (changes int, err error) {
 	if plan.From(ctx).IsDry() {
 		return 0, nil
 	}
-	is := &flowWant{m.Tasks, ports, own}
+	is := &flowWant{w.mesh.Tasks, w.ports, w.own}
 	inFabric, inHost := is.leavesMore(k.flows)
-	balanced, hairpin := staleInFabric(k.cfg, m), staleHairpin(m, ports, own)
-	for _, f := range []struct {
-		ns    string
-		due   bool
-		stale func(nl.Flow) bool
-	}{
-		{k.cfg.FabricNS, inFabric, func(f nl.Flow) bool { return balanced(f) || hairpin(f) }},
-		{k.cfg.HostNS, inHost, staleInHost(k.cfg, ports)},
-	} {
-		if !f.due {
-			continue
-		}
-		n, err := deleteFlows(f.ns, f.stale)
-		changes += n
-		if err != nil {
+	if k.flows == nil {
+		k.sources = w.sources
+	}
+	lost, gained := k.sources.differ(w.sources)
+	outgoing := outgoingFlows{fabric: k.cfg.FabricAddrs, ports: w.sources, gained: gained}
+	if inFabric || lost.ownsUDP() || gained.ownsUDP() {
+		balanced, hairpin := staleInFabric(k.cfg, w.mesh), staleHairpin(w.mesh, w.ports, w.own)
+		stale := func(f nl.Flow) bool { return balanced(f) || hairpin(f) || outgoing.staleInFabric(f) }
+		if changes, err = deleteFlows(k.cfg.FabricNS, stale); err != nil {
 			return changes, err
 		}
 	}
-	k.flows = is
+	if inHost || len(outgoing.deleted) > 0 {
+		published := staleInHost(k.cfg, w.ports)
+		n, err := deleteFlows(k.cfg.HostNS, func(f nl.Flow) bool { return published(f) || outgoing.staleInHost(f) })
+		if changes += n; err != nil {
+			return changes, err
+		}
+	}
+	k.flows, k.sources = is, w.sources
 	return changes, nil
 }
 

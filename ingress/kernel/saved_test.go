@@ -62,6 +62,7 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		{"host", []nft.Table{hostTable(cfg, somePorts(), called)}},
 		{"fabric without a mesh", []nft.Table{fabricTable(cfg, ingress.Mesh{}), bridgeTable(ReturnByRoute, ingress.Mesh{})}},
 		{"fabric", []nft.Table{fabricTable(cfg, mesh), bridgeTable(ReturnByRoute, mesh)}},
+		{"source ports", []nft.Table{sourcePortsOf(cfg, 0, somePorts(), called).addTo(fabricTable(cfg, mesh), "up")}},
 		{"fabric with answers by MAC", []nft.Table{bridgeTable(ReturnByMAC, mesh)}},
 		{"balancer without ports", []nft.Table{portTable(cfg.FabricAddrs, nil)}},
 		{"balancer", []nft.Table{portTable(cfg.FabricAddrs, somePorts())}},

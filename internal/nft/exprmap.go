@@ -22,6 +22,10 @@ var (
 	FieldPort = field{func(r uint32) expr.Any {
 		return &expr.Payload{DestRegister: r, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}
 	}, 1}
+	// FieldSourcePort is `th sport`.
+	FieldSourcePort = field{func(r uint32) expr.Any {
+		return &expr.Payload{DestRegister: r, Base: expr.PayloadBaseTransportHeader, Len: 2}
+	}, 1}
 	// FieldMAC is `ether saddr`.
 	FieldMAC = field{func(r uint32) expr.Any {
 		return &expr.Payload{DestRegister: r, Base: expr.PayloadBaseLLHeader, Offset: 6, Len: 6}
@@ -112,15 +116,21 @@ func DNAT(addr []byte) Part {
 func Masquerade() Part { return part(&expr.Masq{}) }
 
 // MasqueradeTo is `masquerade to :FIRST-LAST`. If the source port is outside the range, it is replaced by one within.
-// The packet's protocol must have ports. The kernel only uses the ports if a flag is set, which the library's
-// expression does not support.
-func MasqueradeTo(first, last uint16) Part {
+// MasqueradeToRandom adds `fully-random`, and replaces every port. The packet's protocol must have ports.
+func MasqueradeTo(first, last uint16) Part { return masqueradeTo(first, last, 0) }
+func MasqueradeToRandom(first, last uint16) Part {
+	return masqueradeTo(first, last, unix.NF_NAT_RANGE_PROTO_RANDOM_FULLY)
+}
+
+// masqueradeTo sets the flag without which the kernel ignores the ports. The library's expression cannot.
+func masqueradeTo(first, last uint16, flags uint32) Part {
 	const second = unix.NFT_REG_2
 	port := func(register uint32, p uint16) expr.Any {
 		return &expr.Immediate{Register: register, Data: binary.BigEndian.AppendUint16(nil, p)}
 	}
 	masq := slices.Concat(text(unix.NFTA_EXPR_NAME, "masq"), nest(unix.NFTA_EXPR_DATA,
-		num(unix.NFTA_MASQ_FLAGS, unix.NF_NAT_RANGE_PROTO_SPECIFIED), num(unix.NFTA_MASQ_REG_PROTO_MIN, reg0), num(unix.NFTA_MASQ_REG_PROTO_MAX, second)))
+		num(unix.NFTA_MASQ_FLAGS, flags|unix.NF_NAT_RANGE_PROTO_SPECIFIED),
+		num(unix.NFTA_MASQ_REG_PROTO_MIN, reg0), num(unix.NFTA_MASQ_REG_PROTO_MAX, second)))
 	return func(f Family) [][]byte { return append(build(f, port(reg0, first), port(second, last)), masq) }
 }
 

@@ -29,26 +29,45 @@ func chains() (forward, post nft.Chain) {
 
 func rule(parts ...nft.Part) nft.Rule { return nft.R(nft.INet, parts...) }
 
-// firstPort is the first source port for masqueraded connections. The last one is 65535. The range is above the ports
-// that services usually publish.
-//
-// This prevents a problem with late replies. If the conntrack entry of a connection has been deleted, a late packet
-// of the task looks like a new flow. If its source were the published port, the client's next packet to that port
-// would count as a reply to this flow, and reach the old task.
+// firstPort is the first source port that replaces another. The last one is 65535. The range is above the ports that
+// services usually publish.
 const firstPort = 32768
 
-// masquerade returns rules that replace the source address of matching packets by that of the outgoing interface.
+// TakenPortMark is a bit of packet marks in the fabric. A connection that leaves with it gets another source port.
+const TakenPortMark = 0x80000
+
+// masquerade returns rules that replace the source address of matching packets by that of the outgoing interface. The
+// port stays, unless another connection to the same destination has it. A high port is then replaced by a high one.
 func masquerade(chosen ...nft.Part) (out []nft.Rule) {
 	for _, proto := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_UDP} {
-		out = append(out, rule(append(slices.Clone(chosen), nft.L4Proto(proto), nft.MasqueradeTo(firstPort, math.MaxUint16))...))
+		out = append(out, rule(append(slices.Clone(chosen),
+			nft.L4Proto(proto), nft.Sport.AtLeast(firstPort), nft.MasqueradeTo(firstPort, math.MaxUint16))...))
 	}
 	return append(out, rule(append(chosen, nft.Masquerade())...))
+}
+
+// leaveTakenPorts returns rules like those of masquerade for source ports that the node needs itself. Otherwise the
+// packets of others to such a port would count as replies, and reach the sandbox.
+func leaveTakenPorts(d overlay.Desired, chosen ...nft.Part) (out []nft.Rule) {
+	add := func(proto byte, taken nft.Part) {
+		out = append(out, rule(append(slices.Clone(chosen),
+			nft.L4Proto(proto), taken, nft.MasqueradeToRandom(firstPort, math.MaxUint16))...))
+	}
+	add(unix.IPPROTO_TCP, nft.MarkIs(TakenPortMark, TakenPortMark))
+	add(unix.IPPROTO_UDP, nft.MarkIs(TakenPortMark, TakenPortMark))
+	if d.Port != 0 {
+		add(unix.IPPROTO_UDP, nft.Sport.Is(d.Port))
+	}
+	if d.Tunnel != nil {
+		add(unix.IPPROTO_UDP, nft.Sport.Is(d.Tunnel.Port))
+	}
+	return out
 }
 
 // hostTable masquerades packets that leave the fabric for other hosts. It also drops packets of other hosts to the
 // sandboxes of node-local networks, because only their published ports may be reached:
 //
-//	postrouting: ip saddr 169.254.77.2 oifname != { swarmnet0, lo } masquerade to :32768-65535
+//	postrouting: ip saddr 169.254.77.2 oifname != { swarmnet0, lo } masquerade
 //	forward: ct state != new accept
 //	         oifname swarmnet0 ip daddr 172.18.0.0/24 drop
 //
@@ -89,7 +108,8 @@ func hostTable(up Uplink, d overlay.Desired, sources ...netip.Prefix) nft.Table 
 //	         drop
 //	postrouting: oif != uplink accept
 //	             iifname br-ROUTED oifname uplink accept
-//	             iifname "br-*" oifname uplink masquerade to :32768-65535
+//	             iifname "br-*" oifname uplink meta mark & 0x80000 != 0 masquerade to :32768-65535 fully-random
+//	             iifname "br-*" oifname uplink masquerade
 //
 // Each packet passes this chain, and matching an interface by name is expensive. So the rule for internal networks
 // only exists if there are any. The uplink is matched by its index, because it exists before the rules are created.
@@ -137,7 +157,8 @@ func fabricTable(d overlay.Desired, uplink int) nft.Table {
 	forward.Rules = append(forward.Rules,
 		rule(nft.IIFIsNot(uplink), nft.OIFIsNot(uplink), nft.GotoChain(between.Name)),
 		rule(nft.ClampMSS()))
-	post.Rules = append(post.Rules, masquerade(nft.IIFPrefix("br-"), nft.OIFName(UplinkName))...)
+	leaving := []nft.Part{nft.IIFPrefix("br-"), nft.OIFName(UplinkName)}
+	post.Rules = slices.Concat(post.Rules, leaveTakenPorts(d, leaving...), masquerade(leaving...))
 	return nft.Table{Family: nft.INet, Name: tableName, Sets: []nft.Set{nodes, closed}, Chains: []nft.Chain{forward, post, between}}
 }
 

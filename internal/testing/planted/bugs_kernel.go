@@ -58,8 +58,8 @@ func kernelBugs() []Bug {
 		Why:  "Beside firewalld, doctor takes the nodes' ports for open.",
 	}, {
 		Name: "refused-table-ends-all", File: "ingress/kernel/mesh.go",
-		Old:  "	changes, refused, err := k.ensureFabric(ctx, fabricWant{m, ports, own})\n	if err != nil {",
-		New:  "	changes, refused, err := k.ensureFabric(ctx, fabricWant{m, ports, own})\n	if refused != nil || err != nil {",
+		Old:  "	changes, refused, err := k.ensureFabric(ctx, want)\n	if err != nil {",
+		New:  "	changes, refused, err := k.ensureFabric(ctx, want)\n	if refused != nil || err != nil {",
 		Test: Test{"ingress/kernel", "TestKernelRefusedTableTakesNoPortWithIt"},
 		Why:  "One rule that the kernel refuses takes all published ports with it.",
 	}}

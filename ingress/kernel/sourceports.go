@@ -1,0 +1,142 @@
+package kernel
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
+)
+
+// A connection from a sandbox to the outside keeps its source port. Packets from the other end to that port of the node
+// then count as replies. So a published port is only for the sandboxes to which it leads. That excludes Lost tasks: a
+// late reply of theirs looks like a new connection, and would take the client's next request.
+
+// sourcePorts has the source ports that are taken on this node, and the sandboxes that may use them. Both are ordered.
+type sourcePorts struct {
+	taken []number
+	owned []ownedPort
+}
+
+type ownedPort struct {
+	number
+	by netip.Addr
+}
+
+func (a number) compare(b number) int {
+	return cmp.Or(cmp.Compare(a.proto, b.proto), cmp.Compare(a.port, b.port))
+}
+
+func (a ownedPort) compare(b ownedPort) int {
+	return cmp.Or(a.number.compare(b.number), a.by.Compare(b.by))
+}
+
+// sourcePortsOf returns the source ports of a node. called has the aliases of its ports.
+func sourcePortsOf(cfg Config, node uint16, ports []ingress.Port, called map[ingress.PortKey]uint16) (s sourcePorts) {
+	for _, p := range ports {
+		n := number{p.Protocol, p.Published}
+		s.taken = append(s.taken, n)
+		for _, list := range [...][]ingress.Backend{p.Backends, p.Draining} { // a task that starts is among the second
+			for _, b := range list {
+				if b.Node == node {
+					s.owned = append(s.owned, ownedPort{n, b.Addr})
+				}
+			}
+		}
+	}
+	for k, alias := range called {
+		s.taken = append(s.taken, number{k.Protocol, alias})
+	}
+	for _, port := range cfg.OwnUDPPorts {
+		s.taken = append(s.taken, number{swarmnet.UDP, port})
+	}
+	slices.SortFunc(s.taken, number.compare)
+	slices.SortFunc(s.owned, ownedPort.compare)
+	return sourcePorts{slices.Compact(s.taken), slices.Compact(s.owned)}
+}
+
+// differ returns the parts that only s has, and those that only o has.
+func (s sourcePorts) differ(o sourcePorts) (sourcePorts, sourcePorts) {
+	s.taken, o.taken = ordered.Differ(s.taken, o.taken, number.compare)
+	s.owned, o.owned = ordered.Differ(s.owned, o.owned, ownedPort.compare)
+	return s, o
+}
+
+func (s sourcePorts) ownsUDP() bool {
+	return slices.ContainsFunc(s.owned, func(p ownedPort) bool { return p.proto == swarmnet.UDP })
+}
+
+// owns reports whether a sandbox may send UDP from an address and port that is taken.
+func (s sourcePorts) owns(from netip.AddrPort) bool {
+	p := ownedPort{number{swarmnet.UDP, from.Port()}, from.Addr()}
+	_, ok := slices.BinarySearchFunc(s.owned, p, ownedPort.compare)
+	return ok
+}
+
+// addTo adds a chain to the fabric's table that marks connections from taken ports. Package overlay/kernel then
+// masquerades them to other ports:
+//
+//	source_ports: oifname != uplink accept
+//	              meta l4proto . th sport . ip saddr @owned4 accept
+//	              meta l4proto . th sport @taken meta mark set 0x80000
+func (s sourcePorts) addTo(t nft.Table, uplink string) nft.Table {
+	c := nft.Chain{Name: "source_ports", Base: base("nat", unix.NF_INET_POST_ROUTING, prioritySrcNAT-1)}
+	add := func(parts ...nft.Part) { c.Rules = append(c.Rules, nft.R(nft.INet, parts...)) }
+	add(nft.OIFNot(uplink), nft.Accept())
+	for _, v6 := range families {
+		key := nft.Concat(nft.TypeProto, nft.TypePort, typeAddr(v6))
+		owned := nft.Set{Name: "owned" + suffix(v6), Key: key, Elems: map[string]string{}}
+		for _, p := range s.owned {
+			if p.by.Is6() == v6 {
+				owned.Elems[keyProto(p.proto)+keyPort(p.port)+keyAddr(p.by)] = ""
+			}
+		}
+		t.Sets = append(t.Sets, owned)
+		add(nft.NFProto(v6), nft.In(owned.Name, nft.FieldProto, nft.FieldSourcePort, nft.FieldSaddr(v6)), nft.Accept())
+	}
+	taken := nft.Set{Name: "taken", Key: nft.Concat(nft.TypeProto, nft.TypePort), Elems: map[string]string{}}
+	for _, n := range s.taken {
+		taken.Elems[keyProto(n.proto)+keyPort(n.port)] = ""
+	}
+	add(nft.In(taken.Name, nft.FieldProto, nft.FieldSourcePort), nft.SetMark(fabric.TakenPortMark))
+	t.Sets, t.Chains = append(t.Sets, taken), append(t.Chains, c)
+	return t
+}
+
+// outgoingFlows finds the stale conntrack entries of UDP flows from sandboxes to the outside.
+type outgoingFlows struct {
+	fabric []netip.Addr
+	// ports are the current ones, and gained those that are new since the last search.
+	ports, gained sourcePorts
+	// deleted has the source and destination, as the host sees them, of the fabric's stale entries.
+	deleted map[[2]netip.AddrPort]bool
+}
+
+// staleInFabric reports whether a flow has a taken port without owning it, or was moved from a port that it now owns.
+func (o *outgoingFlows) staleInFabric(f nl.Flow) bool {
+	if f.Proto != unix.IPPROTO_UDP || !slices.Contains(o.fabric, f.ReplyDst.Addr()) {
+		return false
+	}
+	as := f.ReplyDst.Port()
+	_, taken := slices.BinarySearchFunc(o.ports.taken, number{swarmnet.UDP, as}, number.compare)
+	stale := taken && !o.ports.owns(netip.AddrPortFrom(f.Src.Addr(), as)) || as != f.Src.Port() && o.gained.owns(f.Src)
+	if stale {
+		if o.deleted == nil {
+			o.deleted = map[[2]netip.AddrPort]bool{}
+		}
+		o.deleted[[2]netip.AddrPort{f.ReplyDst, f.Dst}] = true
+	}
+	return stale
+}
+
+// staleInHost reports whether an entry belongs to a flow that was stale in the fabric.
+func (o *outgoingFlows) staleInHost(f nl.Flow) bool {
+	return f.Proto == unix.IPPROTO_UDP && o.deleted[[2]netip.AddrPort{f.Src, f.Dst}]
+}
