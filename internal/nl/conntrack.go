@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strconv"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -22,6 +23,17 @@ type Flow struct {
 
 // Translated reports whether the destination was translated.
 func (f Flow) Translated() bool { return f.ReplySrc != f.Dst }
+
+// CountFlows returns the number of entries in the namespace, and the limit for each namespace. Both are 0 if the kernel
+// has not loaded conntrack.
+func (c *Conn) CountFlows() (entries, limit int) {
+	read := func(key string) int {
+		v, _ := c.GetSysctl("net/netfilter/" + key)
+		n, _ := strconv.Atoi(v)
+		return n
+	}
+	return read("nf_conntrack_count"), read("nf_conntrack_max")
+}
 
 // DeleteFlows deletes the entries of both families for which match returns true, and returns their number. It reads
 // all entries of the namespace. For this the kernel walks the table of the whole host, which takes about 10 ms. So it
