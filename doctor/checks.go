@@ -155,50 +155,33 @@ func queries(f Facts) []Finding {
 	return out
 }
 
-// usualMTU is the MTU of Ethernet (RFC 894), which programs expect.
-const usualMTU = 1500
-
+// underlay accepts every MTU, because networks follow it. The check pathMTU finds packets that are lost.
 func underlay(f Facts) []Finding {
 	d := f.Underlay
-	switch {
+	found := fmt.Sprintf("%s has %s and an MTU of %d", d.Name, d.Addr, d.MTU)
+	switch need := leastIPv6 + swarmnet.VXLANOverhead(d.Addr); {
 	case d.Err != "":
 		return one("underlay", Wrong, d.Err, "give the host that address, or name another with --data-path-addr")
 	case d.MTU == 0:
 		return nil
-	case d.MTU < usualMTU:
-		return one("underlay", Wrong, fmt.Sprintf("%s has an MTU of %d, less than %d: sandboxes get %d, and larger packets of other hosts are lost on the way if theirs is larger", d.Name, d.MTU, usualMTU, d.MTU-swarmnet.VXLANOverhead(d.Addr)),
-			fmt.Sprintf("`ip link set %s mtu %d` on every host if the network between them carries it; else give all hosts the same", d.Name, usualMTU))
+	case f.NeedsIPv6 && d.MTU < need:
+		return one("underlay", Note, found+": large packets of networks with IPv6 are sent in fragments, which is slow",
+			fmt.Sprintf("`ip link set %s mtu %d` on every host, if the network between them carries it", d.Name, need))
 	}
-	return one("underlay", OK, fmt.Sprintf("%s has %s and an MTU of %d", d.Name, d.Addr, d.MTU), "")
+	return one("underlay", OK, found, "")
 }
 
 // bridgeNetfilter checks the settings in the fabric's namespace, which has our bridges. Since Linux 5.3, each namespace
-// has its own settings, and the daemon disables them in the fabric.
+// has its own settings. Those of the host are no concern of ours, and Docker and Kubernetes need them.
 func bridgeNetfilter(f Facts) []Finding {
-	off := func(keys []string) string {
-		return "`sysctl -w " + strings.Join(each(keys, func(s string) string { return s + "=0" }), " ") + "`, or unload it: `modprobe -r br_netfilter`"
-	}
 	switch {
 	case len(f.FabricNF) > 0:
 		return one("br_netfilter", Wrong, "br_netfilter is on in the fabric ("+strings.Join(f.FabricNF, ", ")+"): packets between sandboxes pass its firewall a second time and may be dropped or rewritten",
-			"see that the daemon runs, which turns it off there; or unload it: `modprobe -r br_netfilter`")
-	case len(f.BridgeNF) > 0 && f.Fresh:
-		return one("br_netfilter", OK, "br_netfilter is on in the host; our bridges get a namespace where it is off", "")
-	case len(f.BridgeNF) > 0 && f.HasFabric:
-		return one("br_netfilter", Note, "br_netfilter is on in the host ("+strings.Join(f.BridgeNF, ", ")+"): bridges of the host pass its firewall; ours do not, they are in the fabric, where it is off",
-			"nothing for our networks; for others, "+off(f.BridgeNF))
+			"see that the daemon runs, which turns it off there")
 	case len(f.BridgeNF) > 0:
-		return one("br_netfilter", Wrong, "br_netfilter is on ("+strings.Join(f.BridgeNF, ", ")+"): bridged packets pass the host's firewall, which may drop or rewrite them", off(f.BridgeNF))
+		return one("br_netfilter", OK, "br_netfilter is on in the host; our bridges get a namespace where it is off", "")
 	}
 	return one("br_netfilter", OK, "bridged packets do not pass the host's firewall", "")
-}
-
-func each(list []string, fn func(string) string) []string {
-	out := make([]string, len(list))
-	for i, s := range list {
-		out[i] = fn(s)
-	}
-	return out
 }
 
 // maxClockSkew is the maximum difference between two clocks.

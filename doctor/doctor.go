@@ -40,6 +40,7 @@ type Facts struct {
 	// Kernel is the kernel's release, such as "6.1.0-18-amd64".
 	Kernel     string
 	Neighbours Neighbours
+	Conntrack  Conntrack
 	// Member is set if the node is in a cluster.
 	Member bool
 	// Removed is the message about the cluster that has removed this node. It is empty if there is none, or if the node
@@ -173,7 +174,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, rootCertificate,
+		conntrack, subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, rootCertificate,
 		managers, encryption, nodes, pathMTU,
 		ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {

@@ -37,6 +37,27 @@ func TestHealthyHost(t *testing.T) {
 	}
 }
 
+// Clouds and VPNs have small MTUs, and Docker and Kubernetes need br_netfilter.
+func TestUsualHostsNeedNoCure(t *testing.T) {
+	on := []string{"net.bridge.bridge-nf-call-iptables"}
+	for name, change := range map[string]func(*Facts){
+		"MTU 1450":                  func(f *Facts) { f.Underlay.MTU = 1450 },
+		"MTU 1280":                  func(f *Facts) { f.Underlay.MTU = 1280 },
+		"MTU 1330 with IPv6":        func(f *Facts) { f.Underlay.MTU, f.NeedsIPv6, f.Forward6 = 1330, true, "1" },
+		"br_netfilter":              func(f *Facts) { f.BridgeNF = on },
+		"br_netfilter and a fabric": func(f *Facts) { f.BridgeNF, f.HasFabric = on, true },
+		"some connections":          func(f *Facts) { f.Conntrack = Conntrack{Host: 799, Fabric: 799, Limit: 1000} },
+	} {
+		f := healthy()
+		change(&f)
+		for _, x := range Examine(f) {
+			if x.Verdict != OK || x.Cure != "" {
+				t.Errorf("%s: %+v", name, x)
+			}
+		}
+	}
+}
+
 // The balancer and the reason for that choice are reported with and without a running daemon.
 func TestBalancerIsReported(t *testing.T) {
 	f := healthy()
@@ -91,23 +112,32 @@ func TestEachProblem(t *testing.T) {
 		"shut to nodes":        {func(f *Facts) { f.Incoming = iptables("INPUT", ufw) }, "node-ports", Wrong, "chain INPUT of table ip filter drops what other nodes send to this one: 4789/udp (VXLAN)", "`ufw allow 4789/udp`"},
 		"shut, and alone":      {func(f *Facts) { f.Nodes, f.Incoming = nil, admins("input") }, "node-ports", Note, "chain input of table inet filter", "nft insert rule inet filter input udp dport 4789 accept"},
 		"taken port":           {func(f *Facts) { f.VXLAN = Port{Number: 4789, Holder: "flanneld (pid 7)"} }, "vxlan-port", Wrong, "UDP port 4789 is taken by flanneld (pid 7)", "--data-path-port"},
-		"small MTU":            {func(f *Facts) { f.Underlay.MTU = 1400 }, "underlay", Wrong, "eth0 has an MTU of 1400, less than 1500: sandboxes get 1350", "ip link set eth0 mtu 1500"},
 		"no data path address": {func(f *Facts) { f.Underlay = Device{Err: "no interface has 192.0.2.9"} }, "underlay", Wrong, "192.0.2.9", "--data-path-addr"},
-		"br_netfilter":         {func(f *Facts) { f.BridgeNF = []string{"net.bridge.bridge-nf-call-iptables"} }, "br_netfilter", Wrong, "br_netfilter is on", "net.bridge.bridge-nf-call-iptables=0"},
-		"in the host only":     {func(f *Facts) { f.HasFabric, f.BridgeNF = true, []string{"net.bridge.bridge-nf-call-iptables"} }, "br_netfilter", Note, "ours do not", "net.bridge.bridge-nf-call-iptables=0"},
-		"in the fabric":        {func(f *Facts) { f.HasFabric, f.FabricNF = true, []string{"net.bridge.bridge-nf-call-iptables"} }, "br_netfilter", Wrong, "on in the fabric", "modprobe -r br_netfilter"},
+		"in the fabric":        {func(f *Facts) { f.HasFabric, f.FabricNF = true, []string{"net.bridge.bridge-nf-call-iptables"} }, "br_netfilter", Wrong, "on in the fabric", "see that the daemon runs"},
 		"missing feature": {func(f *Facts) {
 			f.Features = append(f.Features, Feature{Name: "nftables", Err: "no", Cure: "modprobe nf_tables"})
 		}, "kernel", Wrong, "nftables does not work: no", "modprobe nf_tables"},
 		"missing luxury": {func(f *Facts) {
 			f.Features = append(f.Features, Feature{Name: "macvlan", Err: "no", Cure: "modprobe macvlan", Restriction: "no macvlan networks"})
 		}, "kernel", Note, "macvlan does not work: no: no macvlan networks", "modprobe macvlan"},
-		"small MTU over IPv6": {func(f *Facts) { f.Underlay.MTU, f.Underlay.Addr = 1400, netip.MustParseAddr("2001:db8::1") }, "underlay", Wrong, "sandboxes get 1330", "mtu 1500"},
-		"unsynchronised":      {func(f *Facts) { f.Clock.Synchronised = false }, "clock", Note, "nothing keeps it right", "NTP"},
-		"clock in the past":   {func(f *Facts) { f.Now = now.Add(-2 * time.Hour) }, "clock", Wrong, "before this node's certificate", "set the clock"},
-		"expired":             {func(f *Facts) { f.Now = now.Add(25 * time.Hour) }, "certificate", Wrong, "expired at 2026-05-02T11:00:00Z", "renews it by itself"},
-		"not renewed":         {func(f *Facts) { f.Now = now.Add(20 * time.Hour) }, "certificate", Wrong, "was not renewed", "quorum"},
-		"removed":             {func(f *Facts) { f.Removed = "this node was removed" }, "cluster", Wrong, "was removed", "cluster join"},
+		"small MTU for IPv6": {func(f *Facts) {
+			f.Underlay.MTU, f.NeedsIPv6, f.Forward6 = 1329, true, "1"
+		}, "underlay", Note, "MTU of 1329: large packets of networks with IPv6", "ip link set eth0 mtu 1330"},
+		"small MTU over IPv6": {func(f *Facts) {
+			f.Underlay.MTU, f.NeedsIPv6, f.Forward6 = 1349, true, "1"
+			f.Underlay.Addr = netip.MustParseAddr("2001:db8::1")
+		}, "underlay", Note, "in fragments", "mtu 1350"},
+		"many connections": {func(f *Facts) {
+			f.Conntrack = Conntrack{Host: 800, Fabric: 7, Limit: 1000}
+		}, "conntrack", Note, "the host has 800 and the fabric 7 of 1000", "nf_conntrack_max=4000"},
+		"too many connections": {func(f *Facts) {
+			f.Conntrack = Conntrack{Host: 7, Fabric: 995, Limit: 1000}
+		}, "conntrack", Wrong, "are dropped", "nf_conntrack_max=4000"},
+		"unsynchronised":    {func(f *Facts) { f.Clock.Synchronised = false }, "clock", Note, "nothing keeps it right", "NTP"},
+		"clock in the past": {func(f *Facts) { f.Now = now.Add(-2 * time.Hour) }, "clock", Wrong, "before this node's certificate", "set the clock"},
+		"expired":           {func(f *Facts) { f.Now = now.Add(25 * time.Hour) }, "certificate", Wrong, "expired at 2026-05-02T11:00:00Z", "renews it by itself"},
+		"not renewed":       {func(f *Facts) { f.Now = now.Add(20 * time.Hour) }, "certificate", Wrong, "was not renewed", "quorum"},
+		"removed":           {func(f *Facts) { f.Removed = "this node was removed" }, "cluster", Wrong, "was removed", "cluster join"},
 		"quarantined": {func(f *Facts) { f.ManagerErr, f.ManagerCure = "its log is damaged", "promote it" }, "manager", Wrong,
 			"is damaged", "promote it"},
 		"unreadable":          {func(f *Facts) { f.Cert = &Cert{Err: "it is gone"} }, "certificate", Wrong, "it is gone", "join again"},

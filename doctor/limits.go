@@ -46,3 +46,23 @@ func neighbours(f Facts) []Finding {
 	return one("neighbours", Note, found+", and a limit is low: packets are dropped while a neighbour table is full",
 		"`sysctl -w "+strings.Join(n.Low, " ")+"`; find in /etc/sysctl.d what lowers it")
 }
+
+// Conntrack has the number of tracked connections in the host's namespace and in the fabric. Limit applies to each of
+// them. It is 0 if it is unknown.
+type Conntrack struct{ Host, Fabric, Limit int }
+
+func conntrack(f Facts) []Finding {
+	c := f.Conntrack
+	if c.Limit == 0 {
+		return nil
+	}
+	found := fmt.Sprintf("the host has %d and the fabric %d of %d entries each", c.Host, c.Fabric, c.Limit)
+	cure := fmt.Sprintf("`sysctl -w net.netfilter.nf_conntrack_max=%d`; in a container, on its host", 4*c.Limit)
+	switch percent := 100 * int64(max(c.Host, c.Fabric)) / int64(c.Limit); {
+	case percent >= 99:
+		return one("conntrack", Wrong, found+": new connections are dropped", cure)
+	case percent >= 80:
+		return one("conntrack", Note, found+": new connections are dropped once a table is full", cure)
+	}
+	return one("conntrack", OK, found, "")
+}

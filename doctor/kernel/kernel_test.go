@@ -127,13 +127,21 @@ func TestKernelFaults(t *testing.T) {
 	mtu := func(n int) {
 		host.With(func(c *nl.Conn) error { return c.SetMTU(host.Link("eth0").Index, n) })
 	}
-	mtu(1400)
-	check("a small MTU", "underlay", "eth0 has an MTU of 1400", "ip link set eth0 mtu 1500")
+	harmless := func(check, found string) {
+		t.Helper()
+		all := doctor.Examine(Observe(t.Context(), cfg))
+		says := func(f doctor.Finding) bool { return f.Check == check && strings.Contains(f.Found, found) }
+		if doctor.AnyWrong(all) || !slices.ContainsFunc(all, says) {
+			t.Errorf("want nothing wrong, and %q: %+v", found, all)
+		}
+	}
+	mtu(1280)
+	harmless("underlay", "an MTU of 1280")
 	mtu(1500)
 
 	if bridged {
 		sysctl("net/bridge/bridge-nf-call-iptables", "1")
-		check("br_netfilter", "br_netfilter", "net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-iptables=0")
+		harmless("br_netfilter", "br_netfilter is on in the host")
 		sysctl("net/bridge/bridge-nf-call-iptables", "0")
 	} else {
 		t.Log("br_netfilter is not loaded: what is found when it is on was not tried")

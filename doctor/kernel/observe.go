@@ -105,10 +105,12 @@ func (o *observer) observe(ctx context.Context) {
 		f.IdleTCP = time.Duration(seconds) * time.Second
 	}
 	f.Neighbours = neighbours(host)
+	f.Conntrack.Host, f.Conntrack.Limit = host.CountFlows()
 	f.NeedsIPv6 = o.cfg.IPv6
 	f.BridgeNF = bridgeNetfilter(host)
 	if c, err := nl.Open(o.cfg.fabric()); err == nil {
 		f.HasFabric, f.FabricNF = true, bridgeNetfilter(c)
+		f.Conntrack.Fabric, _ = c.CountFlows()
 		c.Close()
 	}
 	if f.Underlay, err = o.underlay(host); err != nil {
