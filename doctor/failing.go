@@ -15,6 +15,11 @@ func failing(f Facts) []Finding {
 		if p.Part == swarmnet.PartFirewall || p.Part == swarmnet.PartManager || p.Part == swarmnet.PartGossip {
 			continue // other checks report them
 		}
+		if p.OfPaths() {
+			out = append(out, Finding{"data-path", Wrong, p.Why + ": the tasks there are avoided",
+				"let them pass in both directions, in the hosts' firewalls and in the network between them"})
+			continue
+		}
 		cure := "`swarmnet diff` shows what is missing; the daemon goes on trying, and the reason is in its log, too"
 		found := p.Part + " is not applied: " + p.Why
 		if p.Part == swarmnet.PartPorts || p.Part == swarmnet.PartNetworks {
@@ -24,6 +29,9 @@ func failing(f Facts) []Finding {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Others)) {
 		for _, p := range f.Others[name] {
+			if p.Part == swarmnet.PartSomePaths {
+				continue // every node would report the same broken one
+			}
 			out = append(out, Finding{"desired-state", Wrong, fmt.Sprintf("node %s reports: %s", name, p), "run `swarmnet doctor` there"})
 		}
 	}

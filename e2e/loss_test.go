@@ -18,7 +18,7 @@ type loss struct {
 }
 
 var (
-	lossPorts = map[string]int{"VXLAN": 4789, "WireGuard": 51820, "gossip": 7946, "API": 2377}
+	lossPorts = map[string]int{"VXLAN": 4789, "WireGuard": 51820, "gossip": 7946, "API": 4747}
 	lossHooks = map[string]string{
 		"in": "prerouting priority -500; iifname", "out": "postrouting priority 500; oifname",
 	}
@@ -71,8 +71,8 @@ func (c cluster) awaitServed(nodes ...string) time.Duration {
 	c.t.Helper()
 	argv := []string{"curl", "-qsSf", "--noproxy", "*", "--fail-early", "--max-time", "2", "-H", "Connection: close"}
 	for _, n := range nodes {
-		url := fmt.Sprintf("http://%s:[8090-8091]/bytes/{1,600,5000}?[1-6]", lab.Addr(n))
-		argv = append(argv, url, url+strings.Repeat("x", 3000))
+		url := fmt.Sprintf("http://%s:[8090-8091]/bytes/{1,600,5000}?[1-4]", lab.Addr(n))
+		argv = append(argv, url, url+strings.Repeat("x", 600), url+strings.Repeat("x", 3000))
 	}
 	return labtest.Eventually(c.t, fmt.Sprint(nodes, " to answer all requests"), func() error {
 		r, err := c.Run(c.t.Context(), lab.Outside, argv...)
@@ -102,6 +102,7 @@ func TestE2EDeadDataPath(t *testing.T) {
 	t.Logf("all nodes answer after %v", c.awaitServed(threeNodes...))
 	c.awaitOutput("n1", "swarmnet node ls 2>&1 | grep Warning", `^Warning: the data path is cut off on "n3": `+
 		`VXLAN packets \(4789/udp\) to or from n1, n2 are lost.*$`)
+	c.diagnoses("n3", 1, "data-path wrong VXLAN packets .* n1, n2 are lost")
 	c.awaitMetrics([]string{"n1"}, `data_path_unreached_nodes{path="vxlan"} = 1`,
 		`data_path_unreached_nodes{path="wireguard"} = 0`)
 	if err := answeredBy(c.inside("box", "swarmnet", "probe", "ask", "--count", "40", "http://plain"), 2); err != nil {

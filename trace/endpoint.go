@@ -48,6 +48,9 @@ func (t *tracer) toNode(ep swarmnet.PeerEndpoint) bool {
 		t.unreachableWhy = "node " + n.Name() + " answers no gossip"
 	case n.Status.State == swarmnet.NodeDisconnected:
 		t.unreachableWhy = "node " + n.Name() + " has no session with the managers"
+	case !t.in.View.Reaches(t.set, ep):
+		t.unreachableWhy = "the data path to node " + n.Name() + " loses packets: see `swarmnet doctor`"
+		return t.note("node", found, t.unreachableWhy)
 	case t.in.View.Nodes[ep.Node] == gossip.CutOff:
 		return t.note("node", found, "its data path answers, but gossip with it is cut off: see `swarmnet doctor`")
 	}
