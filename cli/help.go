@@ -363,8 +363,12 @@ Docker has no such command.`,
 connects them. The additional host "outside" is not a member. The host's own network is not changed.
 Runs as root, or as an ordinary user in a user namespace.`},
 	"lab up": {
-		long: `Start a lab, and return when its cluster has formed. Flags of "cluster init" go after --.`,
+		long: `Start a lab, and return when its cluster has formed. Flags of "cluster init" go after --.
+
+With --nat, nodes are like machines in different clouds. Node n2 has the address 172.31.0.2, and a
+gateway of its own translates that to 192.0.2.2 and back.`,
 		example: `  swarmnet lab up
+  swarmnet lab up --nat
   swarmnet lab up --managers 1 --workers 2 -- --default-addr-pool 10.64.0.0/10`,
 	},
 	"lab down": {

@@ -98,6 +98,8 @@ func (a *app) labUpCmd(name *string) *cobra.Command {
 	cmd.Flags().IntVar(&c.Workers, "workers", 0, "number of workers")
 	cmd.Flags().BoolVar(&c.IPv6, "ipv6", false, "add IPv6 addresses to the underlay, and let the cluster use them")
 	cmd.Flags().BoolVar(&c.IPv6Only, "ipv6-only", false, "give the underlay only IPv6 addresses")
+	cmd.Flags().StringSliceVar(&c.NAT, "nat", nil, "put all nodes behind 1:1 NAT, or with --nat=n2,n3 only those")
+	cmd.Flags().Lookup("nat").NoOptDefVal = lab.AllNodes
 	cmd.Flags().StringVar(&c.Balancer, "balancer", "", "load balancer of every daemon: auto, ipvs or nft")
 	cmd.Flags().BoolVar(&c.NoCluster, "no-cluster", false, "boot the nodes without starting daemons")
 	return cmd

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/netns"
 )
 
 // nodeFlags are the namespaces of a node. Its user namespace is that of the lab, which therefore owns all of them.
@@ -20,7 +21,9 @@ const nodeFlags = unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWNET | uni
 
 // bootProcess starts the pid 1 of a node, connects the node to the switch, and waits until pid 1 accepts requests.
 func (s *supervisor) bootProcess(name string, n *node) error {
-	arg, err := json.Marshal(initSpec{Dir: s.Dir, Name: name, Binary: s.Binary, Underlay: s.Underlay, Unmapped: s.Unmapped})
+	arg, err := json.Marshal(initSpec{
+		Dir: s.Dir, Name: name, Binary: s.Binary, Underlay: s.Underlay, NAT: behindNAT(s.NAT, name), Unmapped: s.Unmapped,
+	})
 	if err != nil {
 		return err
 	}
@@ -52,27 +55,46 @@ func (s *supervisor) bootProcess(name string, n *node) error {
 	child.Close()
 	gone := make(chan struct{})
 	go func() { <-done; close(gone) }() // returns when the node ends
-	if err := s.plug(name, pid, n.cut, parent); err != nil {
+	if err := s.plug(name, n, pid, parent); err != nil {
 		s.children.signal(pid, syscall.SIGKILL, false) //nolint:errcheck // it may have ended already
-		return errors.Join(err, s.links.remove(name))
+		return errors.Join(err, s.unplug(name, n))
 	}
 	n.pid, n.gone = pid, gone
 	return nil
 }
 
-func (s *supervisor) plug(name string, pid int, cut bool, sync net.Conn) error {
-	if err := s.links.createVeth(name, underlayDevice, underlayMAC(name), pid); err != nil {
+func (s *supervisor) plug(name string, n *node, pid int, sync net.Conn) error {
+	ns, err := netns.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+	if err != nil {
+		return err
+	}
+	defer ns.Close()
+	if behindNAT(s.NAT, name) {
+		n.gateway, err = s.links.createGateway(name, ns)
+	} else {
+		err = s.links.createVeth(name, underlayDevice, underlayMAC(name), ns)
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.links.up(name); err != nil {
 		return err
 	}
-	if !cut {
+	if !n.cut {
 		if err := s.links.setMaster(name, bridge); err != nil {
 			return err
 		}
 	}
 	return handshake(sync, startTimeout)
+}
+
+// unplug removes a node's link and its gateway.
+func (s *supervisor) unplug(name string, n *node) error {
+	if n.gateway != nil {
+		defer n.gateway.Close()
+		n.gateway = nil
+	}
+	return s.links.remove(name)
 }
 
 // underlayMAC returns the MAC address of a node. Like that of a real machine, it stays the same after a reboot, so

@@ -22,6 +22,8 @@ type Config struct {
 	// IPv6 adds IPv6 addresses to the underlay, and the cluster uses them. With IPv6Only, the underlay has no IPv4
 	// addresses.
 	Underlay
+	// NAT lists the nodes behind 1:1 NAT, or has AllNodes. They have their PrivateAddr, and advertise their Addr.
+	NAT      []string
 	Balancer string // load balancer of every daemon
 	// InitArgs are additional arguments of `cluster init`.
 	InitArgs []string
@@ -53,6 +55,9 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("%q is not a name for a lab: up to 32 of a-z, 0-9, - and _ are wanted", c.Name)
 	}
 	c.IPv6 = c.IPv6 || c.IPv6Only
+	if err := c.checkNAT(); err != nil {
+		return c, err
+	}
 	if c.Managers == 0 {
 		c.Managers = 3
 	}

@@ -21,6 +21,7 @@ type initSpec struct {
 	Name   string
 	Binary string
 	Underlay
+	NAT      bool `json:",omitempty"` // the node is behind NAT
 	Unmapped bool `json:",omitempty"` // see supervisorSpec
 }
 
@@ -77,6 +78,9 @@ func (n *nodeInit) setUpLinks() error {
 		if err := links.up(dev); err != nil {
 			return err
 		}
+	}
+	if n.NAT {
+		return links.useGateway(n.Name)
 	}
 	for _, p := range n.prefixes(n.Name) {
 		if err := links.addAddr(underlayDevice, p); err != nil {

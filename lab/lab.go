@@ -78,7 +78,9 @@ func (l *Lab) startSupervisor(ctx context.Context, c Config) error {
 		return err
 	}
 	access := userns.Of()
-	arg, err := json.Marshal(supervisorSpec{Dir: l.dir, Binary: c.Binary, Underlay: c.Underlay, Unmapped: access == userns.Unmapped})
+	arg, err := json.Marshal(supervisorSpec{
+		Dir: l.dir, Binary: c.Binary, Underlay: c.Underlay, NAT: c.NAT, Unmapped: access == userns.Unmapped,
+	})
 	if err != nil {
 		return err
 	}

@@ -44,13 +44,8 @@ func (l *links) on(name string, do func(nl.Link) error) error {
 }
 
 // createVeth creates a pair of interfaces. One end is in this namespace. The other, with the given MAC address, is in
-// the network namespace of a process.
-func (l *links) createVeth(name, peer string, mac swarmnet.MAC, pid int) error {
-	ns, err := netns.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
-	if err != nil {
-		return err
-	}
-	defer ns.Close()
+// ns.
+func (l *links) createVeth(name, peer string, mac swarmnet.MAC, ns *netns.Handle) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.c.AddVeth(underlayMTU, nl.Veth{Name: name}, nl.Veth{Name: peer, MAC: mac, NS: ns})

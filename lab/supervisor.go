@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/netns"
 )
 
 // Names of the hidden commands that start the lab's own processes.
@@ -58,7 +59,8 @@ type supervisorSpec struct {
 	Dir    string
 	Binary string
 	Underlay
-	Unmapped bool `json:",omitempty"` // the lab's user namespace has no users: see userns.Unmapped
+	NAT      []string `json:",omitempty"`
+	Unmapped bool     `json:",omitempty"` // the lab's user namespace has no users: see userns.Unmapped
 }
 
 const bridge = "br0"
@@ -76,9 +78,10 @@ type supervisor struct {
 
 // node is a machine of the lab, which may be off.
 type node struct {
-	pid  int // its pid 1; 0: it is off
-	gone chan struct{}
-	cut  bool
+	pid     int // its pid 1; 0: it is off
+	gone    chan struct{}
+	cut     bool
+	gateway *netns.Handle // nil unless it is behind NAT
 }
 
 // syncFD is the file descriptor for the handshake between a lab process and its parent.
@@ -302,7 +305,7 @@ func (s *supervisor) kill(name string, n *node) error {
 	}
 	n.pid = 0
 	// The link goes at once, because the kernel deletes the namespace with a delay.
-	return errors.Join(unplugged, s.links.remove(name), removeCgroups(cgroup.Own(), s.Dir, name))
+	return errors.Join(unplugged, s.unplug(name, n), removeCgroups(cgroup.Own(), s.Dir, name))
 }
 
 // connect adds a node's port to the underlay switch or removes it. The node's interface keeps its carrier, so the
@@ -330,7 +333,7 @@ func (s *supervisor) boot(name string) error {
 	if err := os.MkdirAll(filepath.Join(nodeDir(s.Dir, name), "data"), 0o700); err != nil {
 		return err
 	}
-	if err := s.links.remove(name); err != nil { // left over if the node ended by itself
+	if err := s.unplug(name, n); err != nil { // left over if the node ended by itself
 		return err
 	}
 	if err := s.bootProcess(name, n); err != nil {

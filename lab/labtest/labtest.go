@@ -90,6 +90,9 @@ func Up(t *testing.T, c lab.Config) *lab.Lab {
 	if c.BootTimeout == 0 {
 		c.BootTimeout = Patience(time.Minute)
 	}
+	if slices.Contains(hostWords(), "nat") {
+		c.NAT = []string{lab.AllNodes}
+	}
 	before := Snapshot(c.Name)
 	l, err := lab.Up(t.Context(), c)
 	if err != nil {
@@ -104,6 +107,7 @@ func Up(t *testing.T, c lab.Config) *lab.Lab {
 		}
 		Unchanged(t, c.Name, before)
 	})
+	changeHosts(t, l, c)
 	return l
 }
 
