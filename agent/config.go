@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -38,10 +39,12 @@ type Config struct {
 	CNIDir string
 	// RunDir holds the files that a reboot makes void: tasks and network namespaces.
 	RunDir string
-	// VTEP is this node's underlay address for VXLAN.
-	VTEP netip.Addr
-	// GossipAddr is the address on which the gossip listens. Other nodes connect to it.
+	// VTEP is the address to which other nodes send VXLAN packets, and GossipAddr the one for their gossip.
+	VTEP       netip.Addr
 	GossipAddr netip.AddrPort
+	// LocalVTEP and LocalGossip are the host's own addresses for the two. They differ only behind NAT.
+	LocalVTEP   netip.Addr
+	LocalGossip netip.AddrPort
 	// APIAddr is the address of the node's own API listener as reported to the managers, HOST:PORT.
 	APIAddr  string
 	Hostname string
@@ -72,6 +75,7 @@ func (c Config) withDefaults() Config {
 	if c.ResolvConf == "" {
 		c.ResolvConf = "/etc/resolv.conf"
 	}
+	c.LocalVTEP, c.LocalGossip = cmp.Or(c.LocalVTEP, c.VTEP), cmp.Or(c.LocalGossip, c.GossipAddr)
 	if c.resync == 0 {
 		c.resync = resyncEvery
 	}

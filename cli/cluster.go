@@ -163,6 +163,7 @@ func (a *app) clusterInitCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		a.noteNAT(r.GetNat())
 		if format != "" {
 			return a.printLine(struct{ Node, AdvertiseAddr, WorkerToken, UnlockKey string }{
 				r.GetNodeId(), r.GetAdvertiseAddr(), r.GetWorkerToken(), r.GetUnlockKey(),
@@ -182,9 +183,19 @@ func (a *app) clusterInitCmd() *cobra.Command {
 	return cmd
 }
 
+// noteNAT says that the node expects NAT, because the address may only be mistyped.
+func (a *app) noteNAT(translation string) {
+	if translation != "" {
+		fmt.Fprintf(a.stderr, "note: this host does not have its advertised address, so NAT must lead %s: "+
+			"`swarmnet doctor` tests that\n", printable(translation))
+	}
+}
+
 func joinFlags(cmd *cobra.Command, listen, advertise, availability *string) {
 	cmd.Flags().StringVar(listen, "listen-addr", "", "HOST:PORT to listen on (default: the daemon's --listen-addr)")
-	cmd.Flags().StringVar(advertise, "advertise-addr", "", "HOST[:PORT] at which other nodes reach this one (default: the daemon's --advertise-addr)")
+	cmd.Flags().StringVar(advertise, "advertise-addr", "",
+		"ADDRESS[:PORT] or INTERFACE[:PORT] at which other nodes reach this one; behind NAT, the public address "+
+			"(default: the daemon's --advertise-addr)")
 	cmd.Flags().StringVar(availability, "availability", "active", "active, pause (no new tasks) or drain (no tasks)")
 }
 
@@ -217,6 +228,7 @@ func (a *app) clusterJoinCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		a.noteNAT(r.GetNat())
 		fmt.Fprintf(a.stdout, "This node joined a cluster as a %s.\n", role)
 		return nil
 	}}

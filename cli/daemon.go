@@ -77,8 +77,11 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.AuditLog, "audit-log", "",
 		"absolute path of a file, or syslog: record what users do (default: off)")
 	fl.StringVar(&f.c.ListenAddr, "listen-addr", ":4747", "[HOST]:PORT to listen on for the cluster; without HOST all IPv4 and IPv6 addresses")
-	fl.StringVar(&f.c.AdvertiseAddr, "advertise-addr", "", "HOST[:PORT] at which other nodes reach this one (default: the host's address, if it has only one)")
-	fl.StringVar(&f.c.DataPathAddr, "data-path-addr", "", "local address for VXLAN traffic (default: the advertised one)")
+	fl.StringVar(&f.c.AdvertiseAddr, "advertise-addr", "",
+		"ADDRESS[:PORT] or INTERFACE[:PORT] at which other nodes reach this one; behind NAT, the public address "+
+			"(default: the host's address, if it has only one)")
+	fl.StringVar(&f.c.DataPathAddr, "data-path-addr", "",
+		"ADDRESS or INTERFACE to which other nodes send VXLAN and WireGuard (default: the advertised one)")
 	fl.StringArrayVar(&f.c.ManagerAddrs, "manager-addr", nil, "HOST[:PORT] of a manager, if the known ones have new addresses; repeatable")
 	fl.StringVar(&f.c.MetricsAddr, "metrics-addr", daemon.DefaultMetricsAddr,
 		"[ADDRESS]:PORT for /metrics, /healthz and /readyz; empty turns them off")

@@ -30,7 +30,7 @@ type clusterInfo struct {
 	Quorum                                      bool
 	Managers                                    []string
 	ManagerCount, NodeCount, RunningTasks       uint32
-	AdvertiseAddr, DataPathAddr                 string
+	AdvertiseAddr, DataPathAddr, NAT            string
 	DataPathPort                                uint32
 	Balancer, BalancerWhy, Version, Kernel      string
 	Features                                    []string
@@ -54,7 +54,7 @@ func (a *app) clusterInfoCmd() *cobra.Command {
 			AdvertiseAddr: r.GetAdvertiseAddr(), DataPathAddr: r.GetVtep(), DataPathPort: r.GetDataPathPort(),
 			Balancer: r.GetBalancer(), BalancerWhy: r.GetBalancerWhy(), Version: r.GetVersion(), Kernel: r.GetKernel(), Features: r.GetFeatures(), Uptime: r.GetUptime().AsDuration(),
 			Repaired: r.GetRepaired(), FeatureLevel: r.GetFeatureLevel(), HighestFeatureLevel: r.GetHighestFeatureLevel(), FeatureLevelHeldBy: r.GetFeatureLevelHeldBy(),
-			Autolock: r.GetAutolock(),
+			Autolock: r.GetAutolock(), NAT: r.GetNat(),
 		}
 		if r.GetRole() != pb.Role_ROLE_UNSPECIFIED {
 			i.Role = strings.ToLower(strings.TrimPrefix(r.GetRole().String(), "ROLE_"))
@@ -94,6 +94,7 @@ func showInfo(w io.Writer, i clusterInfo) {
 		line(" Manager addresses", strings.Join(i.Managers, ", "))
 		line(" Advertised address", i.AdvertiseAddr)
 		line(" Data path", fmt.Sprintf("%s port %d", i.DataPathAddr, i.DataPathPort))
+		line(" NAT", i.NAT)
 		line(" Running tasks", i.RunningTasks)
 		line(" Feature level", featureLevel(i))
 	}

@@ -16,7 +16,17 @@ func (c Config) addressFlags() addressFlags {
 // newRecord returns the record of a new member.
 func (c Config) newRecord(addrs addresses, managers []string) record {
 	flags := c.addressFlags()
-	return record{Addresses: addrs, Managers: managers, Flags: &flags, OnlyAddr: isOnly(addrs, onlyHostAddr)}
+	rec := record{Addresses: addrs, Managers: managers, Flags: &flags, OnlyAddr: isOnly(addrs, onlyHostAddr)}
+	return c.followHost(rec)
+}
+
+// newAddresses returns the addresses of a new member, or an error if the host cannot use them.
+func (c Config) newAddresses(listen, advertise string) (addresses, error) {
+	addrs, err := c.resolveAddresses(listen, advertise)
+	if err != nil {
+		return addrs, err
+	}
+	return addrs, addrs.check()
 }
 
 func isOnly(a addresses, only func() (netip.Addr, error)) bool {
@@ -45,23 +55,33 @@ func (c Config) readdress(rec record, only func() (netip.Addr, error)) (record, 
 	} else {
 		rec.OnlyAddr = isOnly(rec.Addresses, only)
 	}
-	old := rec.Addresses
-	next, err := c.nextAddresses(old, was, func() (netip.Addr, bool) {
+	next, err := c.nextAddresses(rec.Addresses, was, func() (netip.Addr, bool) {
 		addr, err := only()
 		return addr, err == nil && (rec.OnlyAddr || was.Advertise != "")
 	})
 	if err != nil {
 		return record{}, err
 	}
-	rec.Addresses, rec.Flags = next, &flags
-	rec.OnlyAddr = isOnly(next, only)
-	rec.Managers = slices.Clone(rec.Managers)
-	for i, m := range rec.Managers {
+	rec.Flags, rec.OnlyAddr = &flags, isOnly(next, only)
+	return rec.with(next), nil
+}
+
+// with returns the record with other addresses.
+func (r record) with(next addresses) record {
+	old := r.Addresses
+	if next.advertisedHost() != old.advertisedHost() {
+		r.Links.Advertise = ""
+	}
+	if next.VTEP != old.VTEP {
+		r.Links.DataPath = ""
+	}
+	r.Addresses, r.Managers = next, slices.Clone(r.Managers)
+	for i, m := range r.Managers {
 		if m == old.Advertise {
-			rec.Managers[i] = next.Advertise
+			r.Managers[i] = next.Advertise
 		}
 	}
-	return rec, nil
+	return r
 }
 
 // nextAddresses applies the changed flags. follow returns the host's only address if the node should use that.

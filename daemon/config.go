@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -29,9 +28,10 @@ type Config struct {
 	NotifySocket string
 	// ListenAddr is the HOST:PORT of the managers' mTLS listener. By default, it listens on port 4747 of every address.
 	ListenAddr string
-	// AdvertiseAddr is the HOST[:PORT] at which other nodes reach this one; default: the host's only address.
+	// AdvertiseAddr is the HOST[:PORT] at which other nodes reach this one; default: the host's only address. HOST is
+	// an address of the host, its public address behind 1:1 NAT, or the name of an interface.
 	AdvertiseAddr string
-	// DataPathAddr is the underlay address of VXLAN traffic; default: the advertised host.
+	// DataPathAddr is such a HOST for VXLAN and WireGuard; default: the advertised host.
 	DataPathAddr string
 	// MetricsAddr is the ADDRESS:PORT of /metrics, /healthz and /readyz. If it is empty, they are not served.
 	MetricsAddr string
@@ -179,9 +179,13 @@ func (c Config) resolveAddresses(listen, advertise string) (addresses, error) {
 
 // parseAdvertised parses an advertised address. It must be one that other nodes can reach.
 func parseAdvertised(s string, defaultPort uint16) (netip.Addr, uint16, error) {
+	s, err := replaceLinkName(s)
+	if err != nil {
+		return netip.Addr{}, 0, fmt.Errorf("advertise address: %w", err)
+	}
 	addr, port, err := splitHostPort(s, defaultPort)
 	if err != nil {
-		return addr, port, fmt.Errorf("advertise address: %w", err)
+		return addr, port, fmt.Errorf("advertise address: %w, and names no interface of this host", err)
 	}
 	if !addr.IsValid() || addr.IsUnspecified() {
 		return addr, port, fmt.Errorf("advertise address %q: other nodes cannot reach the unspecified address, name one of this host's", s)
@@ -190,9 +194,13 @@ func parseAdvertised(s string, defaultPort uint16) (netip.Addr, uint16, error) {
 }
 
 func parseDataPath(s string) (netip.Addr, error) {
-	addr, err := netip.ParseAddr(s)
+	host, err := replaceLinkName(s)
 	if err != nil {
-		return addr, fmt.Errorf("--data-path-addr %q is not an IP address", s)
+		return netip.Addr{}, fmt.Errorf("--data-path-addr: %w", err)
+	}
+	addr, err := netip.ParseAddr(host)
+	if err != nil {
+		return addr, fmt.Errorf("--data-path-addr %q is not an IP address, and names no interface of this host", s)
 	}
 	return addr, nil
 }
@@ -227,47 +235,6 @@ func splitHostPort(s string, defaultPort uint16) (netip.Addr, uint16, error) {
 		return netip.Addr{}, 0, fmt.Errorf("%q: %q is not an IP address", s, host)
 	}
 	return addr.Unmap(), uint16(port), nil
-}
-
-// onlyHostAddr returns the host's only global unicast address, preferably IPv4. If there are several, it returns an
-// error that asks the user to choose.
-func onlyHostAddr() (netip.Addr, error) {
-	ifaces, err := net.Interfaces()
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("cannot list the host's interfaces: %w", err)
-	}
-	var found []string
-	var v4, v6 []netip.Addr
-	for _, i := range ifaces {
-		if i.Flags&net.FlagLoopback != 0 || i.Flags&net.FlagUp == 0 || strings.HasPrefix(i.Name, "swarmnet") || strings.HasPrefix(i.Name, "docker") {
-			continue
-		}
-		addrs, err := i.Addrs()
-		if err != nil {
-			continue // the interface has just gone
-		}
-		for _, a := range addrs {
-			p, err := netip.ParsePrefix(a.String())
-			if err != nil || !p.Addr().IsGlobalUnicast() {
-				continue
-			}
-			found = append(found, p.Addr().String()+" ("+i.Name+")")
-			if p.Addr().Is4() {
-				v4 = append(v4, p.Addr())
-			} else {
-				v6 = append(v6, p.Addr())
-			}
-		}
-	}
-	switch {
-	case len(v4) == 1:
-		return v4[0], nil
-	case len(v4) == 0 && len(v6) == 1:
-		return v6[0], nil
-	case len(found) == 0:
-		return netip.Addr{}, errors.New("this host has no address that other nodes could reach: give one with --advertise-addr")
-	}
-	return netip.Addr{}, fmt.Errorf("this host has several addresses, %s: choose one with --advertise-addr", strings.Join(found, ", "))
 }
 
 // clusterSpec returns the settings of `cluster init` with defaults for the missing ones.

@@ -125,6 +125,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	g.Go(func() error { return d.runMembers(ctx) })
+	g.Go(func() error { return d.followAddresses(ctx) })
 	g.Go(func() error { return d.runDocker(ctx) })
 	g.Go(func() error { return serve(ctx, d.localServer(), l) })
 	d.notifyReady(ctx)
@@ -167,9 +168,15 @@ func (d *daemon) readdress(rec record) (record, error) {
 	if err != nil {
 		return rec, err
 	}
+	given := advertisedHost(next) != advertisedHost(rec) || next.Addresses.VTEP != rec.Addresses.VTEP
+	next = d.cfg.followHost(next)
+	if given {
+		if err := next.Addresses.check(); err != nil {
+			return rec, err
+		}
+	}
 	if next.Addresses != rec.Addresses {
-		d.log.Info("this node has new addresses", "advertise", next.Addresses.Advertise, "data-path", next.Addresses.VTEP, "listen", next.Addresses.Listen,
-			"before", rec.Addresses.Advertise, "data-path-before", rec.Addresses.VTEP)
+		d.logAddresses(rec, next)
 	}
 	return next, saveRecord(d.cfg.DataDir, next)
 }
@@ -208,6 +215,9 @@ func (d *daemon) runMembers(ctx context.Context) error {
 	for {
 		if m := d.current(); m != nil {
 			err := m.run(ctx)
+			if errors.Is(err, errMoved) {
+				err = nil
+			}
 			var removed removedError
 			if errors.As(err, &removed) && ctx.Err() == nil {
 				if err = d.endRemoved(ctx, m, removed); err == nil {

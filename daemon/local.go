@@ -54,7 +54,7 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	if err := spec.Validate(); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	addrs, err := d.cfg.resolveAddresses(req.GetListenAddr(), req.GetAdvertiseAddr())
+	addrs, err := d.cfg.newAddresses(req.GetListenAddr(), req.GetAdvertiseAddr())
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -93,6 +93,7 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 		return nil, err
 	}
 	resp := &pb.InitResponse{NodeId: string(id.NodeID()), AdvertiseAddr: addrs.Advertise, UnlockKey: cluster.UnlockKey()}
+	resp.Nat = m.nat()
 	resp.WorkerToken, _ = ca.TokenFor(cluster, swarmnet.RoleWorker)
 	resp.ManagerToken, _ = ca.TokenFor(cluster, swarmnet.RoleManager)
 	return resp, nil
@@ -116,7 +117,7 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	if _, err := ca.ParseToken(req.GetToken()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	addrs, err := d.cfg.resolveAddresses(req.GetListenAddr(), req.GetAdvertiseAddr())
+	addrs, err := d.cfg.newAddresses(req.GetListenAddr(), req.GetAdvertiseAddr())
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -139,7 +140,7 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	if err := d.form(ctx, m); err != nil {
 		return nil, err
 	}
-	return &pb.JoinClusterResponse{NodeId: string(joined.Identity.NodeID()), Role: pb.Role(joined.Identity.Role()) + 1}, nil
+	return &pb.JoinClusterResponse{NodeId: string(m.id.NodeID()), Role: pb.Role(m.id.Role()) + 1, Nat: m.nat()}, nil
 }
 
 // form makes m the node's membership and saves it once it works. If it fails, everything of the attempt is removed.
@@ -250,6 +251,7 @@ func (s *localServer) Info(ctx context.Context, _ *pb.InfoRequest) (*pb.InfoResp
 	switch {
 	case m != nil:
 		m.describe(info)
+		info.Nat = m.nat()
 	case removed != nil:
 		info.Error = removed.String()
 	case lastErr != nil && !errors.Is(lastErr, errLeft):

@@ -36,6 +36,7 @@ type member struct {
 	d         *daemon
 	id        *ca.Identity
 	log       *slog.Logger
+	local     localAddrs
 	bootstrap *manager.Bootstrap // from `cluster init`, until the cluster is created; used only by runManager
 
 	agent   *agent.Agent
@@ -57,6 +58,8 @@ type member struct {
 
 	removalReported chan string // a manager reports that the node was removed, or replaced by the machine at this address
 
+	dialed  chan struct{} // a manager was dialed: wakes findManagers
+	moved   chan struct{} // closed when a member with other addresses is installed
 	leaving chan struct{} // closed by leave
 	ended   chan struct{} // closed when run has returned
 	dropped chan struct{} // closed when the daemon has dropped the member
@@ -64,13 +67,15 @@ type member struct {
 
 func newMember(d *daemon, id *ca.Identity, rec record, b *manager.Bootstrap) *member {
 	return &member{
-		d: d, id: id, rec: rec, bootstrap: b,
+		d: d, id: id, rec: rec, bootstrap: b, local: rec.local(),
 		log:          d.log.With("node", swarmnet.ShortID(id.NodeID())),
 		wantRole:     id.Role(),
 		renewalsWake: make(chan struct{}, 1),
 		managerWake:  make(chan struct{}, 1),
 		recoveries:   make(chan *recovery),
 		firstSet:     make(chan struct{}),
+		dialed:       make(chan struct{}, 1),
+		moved:        make(chan struct{}),
 		leaving:      make(chan struct{}),
 		ended:        make(chan struct{}),
 		dropped:      make(chan struct{}),
@@ -79,8 +84,8 @@ func newMember(d *daemon, id *ca.Identity, rec record, b *manager.Bootstrap) *me
 	}
 }
 
-// run runs the member until ctx ends, and then returns nil. It returns errLeft if the node leaves, and a removedError
-// if it was removed. Any other error means that it cannot go on.
+// run runs the member until ctx ends, and then returns nil. It returns errLeft if the node leaves, errMoved if it has
+// new addresses, and a removedError if it was removed. Any other error means that it cannot go on.
 func (m *member) run(ctx context.Context) error {
 	defer close(m.ended)
 	a, err := agent.New(m.agentConfig())
@@ -97,8 +102,11 @@ func (m *member) run(ctx context.Context) error {
 	g.Go(func() error { return m.runManager(ctx) })
 	g.Go(func() error { return m.renewals(ctx) })
 	g.Go(func() error { return m.awaitRemoval(ctx) })
+	g.Go(func() error { return m.findManagers(ctx, a) })
 	g.Go(func() error {
 		select {
+		case <-m.moved:
+			return errMoved
 		case <-m.leaving:
 			return errLeft
 		case <-ctx.Done():
@@ -121,6 +129,8 @@ func (m *member) agentConfig() agent.Config {
 		RunDir:      cfg.RunDir,
 		VTEP:        rec.Addresses.VTEP,
 		GossipAddr:  netip.AddrPortFrom(advertisedHost(rec), uint16(cfg.GossipPort)),
+		LocalVTEP:   m.local.VTEP,
+		LocalGossip: netip.AddrPortFrom(m.local.Host, uint16(cfg.GossipPort)),
 		APIAddr:     rec.Addresses.Advertise,
 		Hostname:    cfg.Hostname,
 		Version:     version.Version,
@@ -329,6 +339,11 @@ func (m *member) renewed() {
 
 // dial returns a connection to a manager that is authenticated as this node.
 func (m *member) dial(_ context.Context, addr string) (*grpc.ClientConn, error) {
+	select {
+	case m.dialed <- struct{}{}:
+	default:
+	}
+	addr = m.record().Addresses.route(m.local, addr)
 	return grpc.NewClient("passthrough:///"+addr, append(m.id.DialOptions(), grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 		MinConnectTimeout: 2 * time.Second,

@@ -22,8 +22,9 @@ const (
 // The daemon does not choose other ports by itself, because the firewalls between the hosts must know them.
 func (d *daemon) checkPorts(addrs addresses, dataPath uint16, ingress swarmnet.VNI, advice string) error {
 	var problems []string
+	local := record{Addresses: addrs}.local()
 	vxlan, err := look.VXLANPort(look.Config{
-		NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: addrs.VTEP, Port: dataPath, Ingress: ingress,
+		NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: local.VTEP, Port: dataPath, Ingress: ingress,
 	})
 	if err != nil {
 		d.log.Warn("cannot tell whether the data path port is free", "err", err)
@@ -33,7 +34,7 @@ func (d *daemon) checkPorts(addrs addresses, dataPath uint16, ingress swarmnet.V
 			fmt.Sprintf(advice, look.FreePort(dataPath)))
 	}
 	port := uint16(d.cfg.GossipPort)
-	if holder := look.Holder(netip.AddrPortFrom(addrs.advertisedHost(), port)); holder != "" {
+	if holder := look.Holder(netip.AddrPortFrom(local.Host, port)); holder != "" {
 		problems = append(problems, fmt.Sprintf("port %d for gossip is taken by %s: %s",
 			port, holder, doctor.OtherGossipPort(look.FreePort(port))))
 	}

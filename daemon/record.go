@@ -20,7 +20,8 @@ type record struct {
 	// Flags are the address flags of the daemon's last start. They are nil in records of the first version.
 	Flags *addressFlags `json:",omitempty"`
 	// OnlyAddr is set if the advertised address was the host's only one.
-	OnlyAddr bool `json:",omitempty"`
+	OnlyAddr bool         `json:",omitempty"`
+	Links    addressLinks `json:",omitzero"`
 }
 
 func recordPath(dataDir string) string { return filepath.Join(dataDir, "node.json") }

@@ -235,7 +235,7 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	if was != nil && !opts.GetForce() {
 		return needsForce("this node is already part of a cluster: restore the backup on a host that is in none, or force it, so that this node leaves its cluster")
 	}
-	addrs, err := d.cfg.resolveAddresses(opts.GetListenAddr(), opts.GetAdvertiseAddr())
+	addrs, err := d.cfg.newAddresses(opts.GetListenAddr(), opts.GetAdvertiseAddr())
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}

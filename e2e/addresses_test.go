@@ -111,3 +111,45 @@ func TestE2ENewAddressOfTheOnlyManager(t *testing.T) {
 	})
 	c.must("n1", "service", "create", "--name", "next", "--", "sleep", "1000")
 }
+
+// swap gives hosts each other's addresses while no daemon runs. They also have a second interface, like a node with
+// pods, and their daemons are told no address.
+func (c cluster) swap(addrs map[string]string) {
+	c.t.Helper()
+	for n := range addrs {
+		c.succeeds(c.Stop(n, true))
+	}
+	for n, addr := range addrs {
+		c.readdress(n, addr)
+		c.onHost(n, "ip link add pods up type bridge; ip addr add 198.51.100.1/24 dev pods")
+	}
+	for n := range addrs {
+		c.startDaemon(n, "--advertise-addr=")
+	}
+}
+
+// No manager has an address at which the others remember it. Then a host gets a new lease while its daemon runs.
+func TestE2ESwappedAddresses(t *testing.T) {
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Workers: 1}), t}
+	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "-p", "8080:80", "--", "swarmnet", "whoami")
+	addrs := map[string]string{"n1": "192.0.2.2", "n2": "192.0.2.3", "n3": "192.0.2.4", "n4": "192.0.2.1"}
+	c.swap(addrs)
+	c.know(addrs)
+
+	addrs["n2"] = "192.0.2.102"
+	c.readdress("n2", addrs["n2"])
+	c.know(addrs)
+	labtest.Eventually(t, "all tasks to answer at the new address", func() error {
+		return answeredBy(c.must(lab.Outside, "probe", "ask", "--count", "60", "http://192.0.2.102:8080"), 4)
+	})
+}
+
+func TestE2EOnlyManagerHasAWorkersAddress(t *testing.T) {
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1}), t}
+	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "--", "sleep", "1000")
+	c.swap(map[string]string{"n1": "192.0.2.2", "n2": "192.0.2.1"})
+	c.printsSoon("ready 192.0.2.1", "node", "inspect", "n2",
+		"--format", "{{lower (print .Status.State)}} {{.Description.VTEP}}")
+}

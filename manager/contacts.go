@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 )
 
@@ -11,6 +12,13 @@ const (
 	contactTimeout = 2 * time.Second
 	contactPause   = time.Second
 )
+
+// Found tells the manager that another one answers at an address, which may not be the one that it remembers.
+func (m *Manager) Found(id swarmnet.NodeID, addr string) {
+	if node := m.node.Load(); node != nil {
+		node.Found(string(id), addr)
+	}
+}
 
 // findMembers looks for other members at the addresses in Config.Contacts, until this manager knows a leader. This is
 // necessary if all managers have new addresses, because the addresses that they remember are then wrong. It repeats

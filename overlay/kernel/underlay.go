@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nl"
@@ -63,16 +64,13 @@ func holder(ns string, addr netip.Addr) (nl.Link, bool, error) {
 	return c.LinkWith(addr)
 }
 
-// ChooseVTEP returns the source address for VXLAN packets of a host. This is the advertised address if a device has
-// it, and otherwise the address that the host uses towards other networks. hostNS is the path of the host's
-// namespace. An empty path means the caller's.
+// ChooseVTEP returns the address that a host binds for an address that it advertises. This is the advertised address
+// if a device has it. Otherwise that is a public address of 1:1 NAT, and the source of the route to it is returned.
+// Without an advertised address, it is the source towards other networks. hostNS is the path of the host's namespace.
+// An empty path means the caller's.
 func ChooseVTEP(hostNS string, advertise netip.Addr) (netip.Addr, error) {
 	if advertise.IsValid() && !advertise.IsUnspecified() {
-		_, ok, err := holder(hostNS, advertise)
-		if err != nil || ok {
-			return advertise, err
-		}
-		// The advertised address may belong to a NAT gateway. VXLAN needs an address of this host.
+		return localAddr(hostNS, advertise)
 	}
 	for _, outside := range []string{"198.51.100.1:9", "[2001:db8::1]:9"} {
 		if addr, err := sourceTowards(hostNS, outside); err == nil {
@@ -80,6 +78,32 @@ func ChooseVTEP(hostNS string, advertise netip.Addr) (netip.Addr, error) {
 		}
 	}
 	return netip.Addr{}, fmt.Errorf("this host has no address for its data path: give it one, or name it with --data-path-addr")
+}
+
+func localAddr(hostNS string, advertise netip.Addr) (netip.Addr, error) {
+	c, err := nl.Open(hostNS)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	defer c.Close()
+	own, err := c.Addrs(0)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	has := func(p netip.Prefix) bool { return p.Addr() == advertise }
+	if advertise.IsLoopback() || advertise.Zone() != "" || slices.ContainsFunc(own, has) {
+		return advertise, nil
+	}
+	for _, p := range own {
+		if p.Contains(advertise) { // neighbours would not send it to a NAT gateway
+			return netip.Addr{}, fmt.Errorf("%s is not this host's address, which is %s on that network", advertise, p)
+		}
+	}
+	addr, err := sourceTowards(hostNS, netip.AddrPortFrom(advertise, 9).String())
+	if err != nil {
+		return addr, fmt.Errorf("%s is not this host's address, and no route leads to a NAT gateway with it", advertise)
+	}
+	return addr, nil
 }
 
 // sourceTowards returns the source address for a destination, by a lookup in the routing table. Connecting a UDP

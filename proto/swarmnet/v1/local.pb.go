@@ -346,7 +346,8 @@ type InitRequest struct {
 	Spec *ClusterSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	// HOST:PORT on which the node listens for other nodes. Empty: the daemon's --listen-addr.
 	ListenAddr string `protobuf:"bytes,2,opt,name=listen_addr,json=listenAddr,proto3" json:"listen_addr,omitempty"`
-	// HOST[:PORT] at which other nodes reach this one. Empty: the daemon's --advertise-addr.
+	// HOST[:PORT] at which other nodes reach this one. HOST may be a public address of 1:1 NAT, or the name of an
+	// interface. Empty: the daemon's --advertise-addr.
 	AdvertiseAddr string `protobuf:"bytes,3,opt,name=advertise_addr,json=advertiseAddr,proto3" json:"advertise_addr,omitempty"`
 	// Whether the node gets tasks.
 	Availability Availability `protobuf:"varint,4,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
@@ -450,7 +451,9 @@ type InitResponse struct {
 	// HOST:PORT at which other nodes reach this one.
 	AdvertiseAddr string `protobuf:"bytes,4,opt,name=advertise_addr,json=advertiseAddr,proto3" json:"advertise_addr,omitempty"`
 	// Unlock key. Empty: autolock is off.
-	UnlockKey     string `protobuf:"bytes,5,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
+	UnlockKey string `protobuf:"bytes,5,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
+	// As in InfoResponse.
+	Nat           string `protobuf:"bytes,6,opt,name=nat,proto3" json:"nat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,6 +519,13 @@ func (x *InitResponse) GetAdvertiseAddr() string {
 func (x *InitResponse) GetUnlockKey() string {
 	if x != nil {
 		return x.UnlockKey
+	}
+	return ""
+}
+
+func (x *InitResponse) GetNat() string {
+	if x != nil {
+		return x.Nat
 	}
 	return ""
 }
@@ -606,7 +616,9 @@ type JoinClusterResponse struct {
 	// Id of this node.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// Role of this node.
-	Role          Role `protobuf:"varint,2,opt,name=role,proto3,enum=swarmnet.v1.Role" json:"role,omitempty"`
+	Role Role `protobuf:"varint,2,opt,name=role,proto3,enum=swarmnet.v1.Role" json:"role,omitempty"`
+	// As in InfoResponse.
+	Nat           string `protobuf:"bytes,3,opt,name=nat,proto3" json:"nat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -653,6 +665,13 @@ func (x *JoinClusterResponse) GetRole() Role {
 		return x.Role
 	}
 	return Role_ROLE_UNSPECIFIED
+}
+
+func (x *JoinClusterResponse) GetNat() string {
+	if x != nil {
+		return x.Nat
+	}
+	return ""
 }
 
 type LeaveRequest struct {
@@ -913,7 +932,9 @@ type InfoResponse struct {
 	// The key of this node is sealed on its disk with an unlock key.
 	Autolock bool `protobuf:"varint,30,opt,name=autolock,proto3" json:"autolock,omitempty"`
 	// The unlock key has not been given since the start. A worker goes on without it.
-	Locked        bool `protobuf:"varint,31,opt,name=locked,proto3" json:"locked,omitempty"`
+	Locked bool `protobuf:"varint,31,opt,name=locked,proto3" json:"locked,omitempty"`
+	// The translation that the node expects of 1:1 NAT, as "PUBLIC to LOCAL". Empty: its addresses are the host's own.
+	Nat           string `protobuf:"bytes,32,opt,name=nat,proto3" json:"nat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1142,6 +1163,13 @@ func (x *InfoResponse) GetLocked() bool {
 		return x.Locked
 	}
 	return false
+}
+
+func (x *InfoResponse) GetNat() string {
+	if x != nil {
+		return x.Nat
+	}
+	return ""
 }
 
 type LogsRequest struct {
@@ -2913,24 +2941,26 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\bautolock\x18\x05 \x01(\bR\bautolock\x12\x17\n" +
 	"\aca_cert\x18\n" +
 	" \x01(\fR\x06caCert\x12\x1b\n" +
-	"\x06ca_key\x18\v \x01(\fB\x04ص\x18\x01R\x05caKey\"\xc7\x01\n" +
+	"\x06ca_key\x18\v \x01(\fB\x04ص\x18\x01R\x05caKey\"\xd9\x01\n" +
 	"\fInitResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12'\n" +
 	"\fworker_token\x18\x02 \x01(\tB\x04ص\x18\x01R\vworkerToken\x12)\n" +
 	"\rmanager_token\x18\x03 \x01(\tB\x04ص\x18\x01R\fmanagerToken\x12%\n" +
 	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x05 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\xd1\x01\n" +
+	"unlock_key\x18\x05 \x01(\tB\x04ص\x18\x01R\tunlockKey\x12\x10\n" +
+	"\x03nat\x18\x06 \x01(\tR\x03nat\"\xd1\x01\n" +
 	"\x12JoinClusterRequest\x12\x1a\n" +
 	"\x05token\x18\x01 \x01(\tB\x04ص\x18\x01R\x05token\x12\x18\n" +
 	"\aremotes\x18\x02 \x03(\tR\aremotes\x12\x1f\n" +
 	"\vlisten_addr\x18\x03 \x01(\tR\n" +
 	"listenAddr\x12%\n" +
 	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12=\n" +
-	"\favailability\x18\x05 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\"U\n" +
+	"\favailability\x18\x05 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\"g\n" +
 	"\x13JoinClusterResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
-	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\"$\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x10\n" +
+	"\x03nat\x18\x03 \x01(\tR\x03nat\"$\n" +
 	"\fLeaveRequest\x12\x14\n" +
 	"\x05force\x18\x01 \x01(\bR\x05force\"\x0f\n" +
 	"\rLeaveResponse\"4\n" +
@@ -2938,7 +2968,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\x10\n" +
 	"\x0eUnlockResponse\"\r\n" +
-	"\vInfoRequest\"\x86\a\n" +
+	"\vInfoRequest\"\x98\a\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -2971,7 +3001,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15highest_feature_level\x18\x19 \x01(\rR\x13highestFeatureLevel\x121\n" +
 	"\x15feature_level_held_by\x18\x1a \x03(\tR\x12featureLevelHeldBy\x12\x1a\n" +
 	"\bautolock\x18\x1e \x01(\bR\bautolock\x12\x16\n" +
-	"\x06locked\x18\x1f \x01(\bR\x06locked\"\xb1\x01\n" +
+	"\x06locked\x18\x1f \x01(\bR\x06locked\x12\x10\n" +
+	"\x03nat\x18  \x01(\tR\x03nat\"\xb1\x01\n" +
 	"\vLogsRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +

@@ -1,0 +1,91 @@
+package daemon
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+)
+
+const (
+	// The pause before a search for managers doubles from firstSearch to lastSearch.
+	firstSearch = 2 * time.Second
+	lastSearch  = 10 * time.Second
+	// searchWidth is the number of workers' addresses in one search, and searchTimeout limits the time for it.
+	searchWidth   = 16
+	searchTimeout = 3 * time.Second
+)
+
+// findManagers looks for the managers at the addresses of all nodes while this node has no session, until ctx ends.
+// Hosts may have swapped their addresses at a reboot.
+func (m *member) findManagers(ctx context.Context, a *agent.Agent) error {
+	for pause := firstSearch; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.dialed:
+		}
+		if !sleep(ctx, pause) || !m.lostManagers() {
+			pause = firstSearch
+			continue
+		}
+		pause = min(2*pause, lastSearch)
+		set := a.Assigned()
+		var unknown []string
+		for addr, id := range m.search(ctx, set) {
+			if addr != set.Nodes[id].Description.APIAddr {
+				m.log.Info("found a manager at another node's address", "manager", set.Nodes[id].Name(), "addr", addr)
+			}
+			if !slices.Contains(set.Cluster.Managers, addr) {
+				unknown = append(unknown, addr)
+			}
+			if mgr := m.manager.Load(); mgr != nil {
+				mgr.Found(id, addr)
+			}
+		}
+		if len(unknown) > 0 {
+			a.Follow(append(m.managers(), unknown...))
+		}
+	}
+}
+
+// search returns the managers that answer, by address. It tries the addresses of all managers and of some workers. A
+// manager's certificate is not enough, because a demoted node may have kept one.
+func (m *member) search(ctx context.Context, set swarmnet.AssignmentSet) map[string]swarmnet.NodeID {
+	isManager := func(id swarmnet.NodeID) bool {
+		n, ok := set.Nodes[id]
+		return ok && n.Spec.Role == swarmnet.RoleManager
+	}
+	var addrs, workers []string
+	own := m.record().Addresses.Advertise
+	for id, n := range set.Nodes {
+		switch addr := n.Description.APIAddr; {
+		case addr == "" || addr == own:
+		case isManager(id):
+			addrs = append(addrs, addr)
+		default:
+			workers = append(workers, addr)
+		}
+	}
+	rand.Shuffle(len(workers), func(i, j int) { workers[i], workers[j] = workers[j], workers[i] })
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	found := map[string]swarmnet.NodeID{}
+	for _, addr := range append(addrs, workers[:min(len(workers), searchWidth)]...) {
+		wg.Go(func() {
+			if id, err := m.id.ManagerAt(ctx, addr, isManager); err == nil && isManager(id) {
+				mu.Lock()
+				defer mu.Unlock()
+				found[addr] = id
+			}
+		})
+	}
+	wg.Wait()
+	return found
+}

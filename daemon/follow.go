@@ -1,0 +1,123 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet/internal/pulse"
+)
+
+// addressCheckInterval is the time between two readings of the host's addresses.
+const addressCheckInterval = 4 * time.Second
+
+// errMoved is returned by a member that is replaced by one with other addresses.
+var errMoved = errors.New("the node has new addresses")
+
+// addressLinks are the interfaces that last had a node's addresses. A name is empty if none ever had the address.
+type addressLinks struct{ Advertise, DataPath string }
+
+// follow returns a record with the current interfaces of its addresses. If the host has lost an address, it is replaced
+// by the only one of its family on the same interface, unless the daemon's configuration names it.
+func (c Config) follow(rec record, host hostAddrs) record {
+	one := func(addr netip.Addr, link string) hostAddr {
+		if held := host.where(func(a hostAddr) bool { return a.addr == addr }); len(held) > 0 {
+			return held[0]
+		}
+		now := host.where(func(a hostAddr) bool { return a.link == link && a.addr.Is4() == addr.Is4() })
+		if len(now) != 1 || c.names(addr) {
+			return hostAddr{addr, link}
+		}
+		return now[0]
+	}
+	next := rec.Addresses
+	was, err := netip.ParseAddrPort(next.Advertise)
+	if err != nil {
+		return rec
+	}
+	advertised, dataPath := one(was.Addr(), rec.Links.Advertise), one(next.VTEP, rec.Links.DataPath)
+	next.Advertise, next.VTEP = netip.AddrPortFrom(advertised.addr, was.Port()).String(), dataPath.addr
+	if on, port, err := splitHostPort(next.Listen, defaultPort); err == nil && on == was.Addr() {
+		next.Listen = listenOn(advertised.addr, port)
+	}
+	rec = rec.with(next)
+	rec.Links = addressLinks{advertised.link, dataPath.link}
+	return rec
+}
+
+// names reports whether an address is written in the daemon's configuration.
+func (c Config) names(addr netip.Addr) bool {
+	return slices.ContainsFunc([]string{c.ListenAddr, c.AdvertiseAddr, c.DataPathAddr}, func(s string) bool {
+		named, _, err := splitHostPort(s, 0)
+		return err == nil && named == addr
+	})
+}
+
+// followHost is follow with the host's current addresses.
+func (c Config) followHost(rec record) record {
+	host, _ := readHostAddrs() // without any, nothing changes
+	return c.follow(rec, host)
+}
+
+// followAddresses replaces the running member whenever it needs other addresses, until ctx ends.
+func (d *daemon) followAddresses(ctx context.Context) error {
+	var seen string
+	for sleep(ctx, pulse.In(addressCheckInterval)) {
+		if !d.commandLock.TryLock() {
+			continue
+		}
+		if m := d.current(); m != nil {
+			addrs, _ := net.InterfaceAddrs() // much cheaper than readHostAddrs
+			if now := fmt.Sprint(addrs); now != seen || m.record().local() != m.local {
+				seen = now
+				d.move(m)
+			}
+		}
+		d.commandLock.Unlock()
+	}
+	return nil
+}
+
+// move installs a successor of a member if its addresses have changed. Workloads go on, as in a restart of the daemon.
+func (d *daemon) move(m *member) {
+	select {
+	case <-m.ended:
+		return
+	default:
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	was := m.rec
+	rec := d.cfg.followHost(was)
+	if rec.Addresses != was.Addresses || rec.Links != was.Links {
+		if err := saveRecord(d.cfg.DataDir, rec); err != nil {
+			m.log.Error("cannot save the node's addresses", "err", err)
+		}
+	}
+	m.rec = rec
+	if rec.Addresses != was.Addresses || rec.local() != m.local {
+		d.logAddresses(was, rec)
+		d.install(newMember(d, m.id, rec, nil))
+		close(m.moved)
+	}
+}
+
+func (d *daemon) logAddresses(was, now record) {
+	a := now.Addresses
+	d.log.Info("this node has new addresses", "advertise", a.Advertise, "data-path", a.VTEP, "listen", a.Listen,
+		"local", now.local().Host, "before", was.Addresses.Advertise, "data-path-before", was.Addresses.VTEP)
+}
+
+// sleep waits for a time. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,99 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// hostAddr is an address of the host that other hosts could reach, with its interface.
+type hostAddr struct {
+	addr netip.Addr
+	link string
+}
+
+func (a hostAddr) String() string { return a.addr.String() + " (" + a.link + ")" }
+
+type hostAddrs []hostAddr
+
+// readHostAddrs returns the global unicast addresses of the interfaces that are up.
+func readHostAddrs() (hostAddrs, error) {
+	links, err := net.Interfaces()
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the host's interfaces: %w", err)
+	}
+	var out hostAddrs
+	for _, l := range links {
+		addrs, err := l.Addrs()
+		if err != nil || l.Flags&net.FlagUp == 0 {
+			continue // after an error, the interface has just gone
+		}
+		for _, a := range addrs {
+			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
+				out = append(out, hostAddr{p.Addr(), l.Name})
+			}
+		}
+	}
+	return out, nil
+}
+
+func (h hostAddrs) where(keep func(hostAddr) bool) hostAddrs {
+	return slices.DeleteFunc(slices.Clone(h), func(a hostAddr) bool { return !keep(a) })
+}
+
+// only returns the only address, preferably IPv4. Otherwise it returns an error about owner, who has the addresses.
+func (h hostAddrs) only(owner string) (netip.Addr, error) {
+	v4 := h.where(func(a hostAddr) bool { return a.addr.Is4() })
+	switch {
+	case len(v4) == 1:
+		return v4[0].addr, nil
+	case len(h) == 1:
+		return h[0].addr, nil
+	case len(h) == 0:
+		return netip.Addr{}, errors.New(owner + " has no address that other nodes could reach: give one")
+	}
+	var all []string
+	for _, a := range h {
+		all = append(all, a.String())
+	}
+	return netip.Addr{}, fmt.Errorf("%s has several addresses, %s: choose one", owner, strings.Join(all, ", "))
+}
+
+// onlyHostAddr returns the host's only address, preferably IPv4. If there are several, it returns an error that asks
+// the user to choose.
+func onlyHostAddr() (netip.Addr, error) {
+	all, err := readHostAddrs()
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	addr, err := all.where(func(a hostAddr) bool {
+		return a.link != "lo" && !strings.HasPrefix(a.link, "swarmnet") && !strings.HasPrefix(a.link, "docker")
+	}).only("this host")
+	if err != nil {
+		return addr, fmt.Errorf("%w with --advertise-addr", err)
+	}
+	return addr, nil
+}
+
+// replaceLinkName replaces the name in INTERFACE[:PORT] by the interface's address. It returns any other text as it is.
+func replaceLinkName(s string) (string, error) {
+	if _, _, err := splitHostPort(s, 0); err == nil {
+		return s, nil
+	}
+	name, port, hasPort := strings.Cut(s, ":")
+	if _, err := net.InterfaceByName(name); err != nil {
+		return s, nil
+	}
+	all, err := readHostAddrs()
+	if err != nil {
+		return "", err
+	}
+	addr, err := all.where(func(a hostAddr) bool { return a.link == name }).only("interface " + name)
+	if hasPort {
+		return net.JoinHostPort(addr.String(), port), err
+	}
+	return addr.String(), err
+}

@@ -1,0 +1,104 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/swarmnet/swarmnet/doctor"
+	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
+)
+
+// localAddrs are the addresses that a node binds. Behind 1:1 NAT, they differ from those that it advertises.
+type localAddrs struct{ Host, VTEP netip.Addr }
+
+// check returns an error if an address is neither the host's, nor can be its public address behind NAT.
+func (a addresses) check() error {
+	if _, err := fabric.ChooseVTEP("", a.advertisedHost()); err != nil {
+		return fmt.Errorf("advertise address %w: correct --advertise-addr", err)
+	}
+	if _, err := fabric.ChooseVTEP("", a.VTEP); err != nil {
+		return fmt.Errorf("data path address %w: correct --data-path-addr", err)
+	}
+	return nil
+}
+
+// local returns the addresses to bind now. If an interface has had an advertised address, that is no public address of
+// NAT. The node then waits for it, because the interface may be a VPN that starts late.
+func (r record) local() localAddrs {
+	of := func(advertised netip.Addr, link string) netip.Addr {
+		if link == "" && advertised.IsValid() {
+			if own, err := fabric.ChooseVTEP("", advertised); err == nil {
+				return own
+			}
+		}
+		return advertised
+	}
+	return localAddrs{of(advertisedHost(r), r.Links.Advertise), of(r.Addresses.VTEP, r.Links.DataPath)}
+}
+
+// translation returns a public address of the node and the local one behind it. Both are zero without NAT.
+func (a addresses) translation(l localAddrs) (public, local netip.Addr) {
+	switch {
+	case a.advertisedHost() != l.Host:
+		return a.advertisedHost(), l.Host
+	case a.VTEP != l.VTEP:
+		return a.VTEP, l.VTEP
+	}
+	return public, local
+}
+
+// nat returns "PUBLIC to LOCAL" for users, or "" if the node is not behind NAT.
+func (m *member) nat() string {
+	public, local := m.record().Addresses.translation(m.local)
+	if !public.IsValid() {
+		return ""
+	}
+	return fmt.Sprintf("%s to %s", public, local)
+}
+
+// route returns the address to dial for a manager. For the node's own, it avoids NAT, because not every gateway sends
+// packets back to their source.
+func (a addresses) route(l localAddrs, manager string) string {
+	host, port, err := splitHostPort(a.Listen, defaultPort)
+	if manager != a.Advertise || l.Host == a.advertisedHost() || err != nil {
+		return manager
+	}
+	if host.IsUnspecified() {
+		host = netip.Addr{}
+	}
+	return netip.AddrPortFrom(cmp.Or(host, l.Host), port).String()
+}
+
+// natFindings tells from the probes of other nodes whether a public address leads to this host. Nothing else tells a
+// mistyped address from one of NAT.
+func natFindings(a addresses, l localAddrs, nodes []doctor.Path) []doctor.Finding {
+	public, local := a.translation(l)
+	if !public.IsValid() {
+		return nil
+	}
+	var probes []doctor.Probe
+	for _, n := range nodes {
+		probes = append(probes, n.In...)
+	}
+	// An answer over TCP may come from another host with that address.
+	arrived := func(p doctor.Probe) bool {
+		dataPath := p.Port.For != doctor.ForGossip
+		return p.Err == "" && p.Port.Protocol == "udp" && (dataPath || public == a.advertisedHost())
+	}
+	f := doctor.Finding{Check: "nat", Found: fmt.Sprintf("%s is no address of this host", public)}
+	switch {
+	case slices.ContainsFunc(probes, arrived):
+		f.Verdict, f.Found = doctor.OK, fmt.Sprintf("other nodes reach %s at the public address %s", local, public)
+	case len(probes) == 0:
+		f.Verdict = doctor.Note
+		f.Found += fmt.Sprintf(", and no other node has tested whether NAT leads it to %s", local)
+	default:
+		f.Verdict = doctor.Wrong
+		f.Found += ", and other nodes do not reach the host at it"
+		f.Cure = fmt.Sprintf("if it is mistyped, restart the daemon with the right --advertise-addr and "+
+			"--data-path-addr; else let the NAT gateway pass the cluster's ports to %s", local)
+	}
+	return []doctor.Finding{f}
+}
