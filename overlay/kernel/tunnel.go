@@ -26,6 +26,9 @@ func (f *Fabric) tunnelDevice() wireguard.Device {
 	return wireguard.Device{HostNS: f.cfg.HostNS, NS: f.cryptPath(), Socket: f.cryptPath() + ".sock"}
 }
 
+// TunnelPort returns the UDP port that the tunnel has bound, or 0. It may be called at any time.
+func (f *Fabric) TunnelPort() uint16 { return f.tunnelDevice().Port() }
+
 // TunnelError returns the reason why the last pass could not apply the tunnel, or nil. Reconcile does not return it,
 // because the other networks work regardless. It may be called at any time.
 func (f *Fabric) TunnelError() error {

@@ -21,6 +21,10 @@ import (
 // LinkName is the name of the device.
 const LinkName = "wg0"
 
+// firstName is the name with which the kernel's device is created. Older kernels, such as 6.1, refuse a name that the
+// host has, although the device is for another namespace.
+const firstName = "swarmnet-wg"
+
 // The implementations of WireGuard.
 const (
 	Kernel    = "kernel"
@@ -62,7 +66,7 @@ func (d Device) Ensure(c *nl.Conn, t overlay.Tunnel, private [32]byte) (l nl.Lin
 		if c.Plan().IsDry() {
 			return l, false, nil
 		}
-		if err := d.create(c.NS(), t.MTU); err != nil {
+		if err := d.create(c, t.MTU); err != nil {
 			return l, false, err
 		}
 		if l, _, err = c.Link(LinkName); err != nil {
@@ -90,12 +94,12 @@ func Explain(err error, port uint16) error {
 	return err
 }
 
-func (d Device) create(ns *netns.Handle, mtu int) error {
+func (d Device) create(c *nl.Conn, mtu int) error {
 	if err := d.Remove(); err != nil {
 		return err
 	}
 	if Implementation() != Kernel {
-		if err := d.startProcess(ns); err != nil {
+		if err := d.startProcess(c.NS()); err != nil {
 			return fmt.Errorf("this kernel lacks WireGuard, and wireguard-go cannot start: %w", err)
 		}
 		return nil
@@ -105,7 +109,14 @@ func (d Device) create(ns *netns.Handle, mtu int) error {
 		return err
 	}
 	defer host.Close()
-	return host.AddWireGuard(LinkName, mtu, ns)
+	if err := host.AddWireGuard(firstName, mtu, c.NS()); err != nil {
+		return err
+	}
+	l, _, err := c.Link(firstName)
+	if err != nil {
+		return err
+	}
+	return c.Quietly(func() error { return c.Rename(l.Index, LinkName) })
 }
 
 // Remove deletes the device and ends its process. Its port is free afterwards.
@@ -121,7 +132,23 @@ func (d Device) Remove() error {
 		return err
 	}
 	defer c.Close()
-	return c.DelLink(LinkName)
+	return errors.Join(c.DelLink(firstName), c.DelLink(LinkName))
+}
+
+// Port returns the UDP port that the device has bound, or 0 if there is none.
+func (d Device) Port() uint16 {
+	c, err := nl.Open(d.NS)
+	if err != nil {
+		return 0
+	}
+	defer c.Close()
+	// The kernel's device binds its port when it is set up, and stays down if that fails.
+	if l, ok, _ := c.Link(LinkName); ok && (l.Up || l.Kind != "wireguard") {
+		if have, err := d.read(l); err == nil {
+			return uint16(have.ListenPort)
+		}
+	}
+	return 0
 }
 
 func (d Device) read(l nl.Link) (have *wgtypes.Device, err error) {
