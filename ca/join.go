@@ -28,6 +28,14 @@ type Joined struct {
 	Managers []string // API addresses of the managers
 }
 
+// Needs has what a cluster needs of a host: the UDP port of VXLAN with the VNI of the ingress network, and the UDP port
+// of WireGuard. The last two may be 0.
+type Needs struct {
+	DataPathPort   uint16
+	Ingress        swarmnet.VNI
+	EncryptionPort uint16
+}
+
 // Precondition returns an error if this host cannot use a cluster's data path. It runs before the node is added.
 type Precondition func(port uint16, ingress swarmnet.VNI) error
 
@@ -35,6 +43,16 @@ type Precondition func(port uint16, ingress swarmnet.VNI) error
 // identity is not on disk yet; see Identity.Save. An error is one line with the remedy.
 func Join(ctx context.Context, remotes []string, token, hostname string, a swarmnet.Availability,
 	conditions ...Precondition) (Joined, error) {
+	var checks []func(Needs) error
+	for _, c := range conditions {
+		checks = append(checks, func(n Needs) error { return c(n.DataPathPort, n.Ingress) })
+	}
+	return JoinIf(ctx, remotes, token, hostname, a, checks...)
+}
+
+// JoinIf is Join with conditions that get all the needs of the cluster.
+func JoinIf(ctx context.Context, remotes []string, token, hostname string, a swarmnet.Availability,
+	conditions ...func(Needs) error) (Joined, error) {
 	t, err := ParseToken(token)
 	if err != nil {
 		return Joined{}, err
@@ -68,7 +86,7 @@ func Join(ctx context.Context, remotes []string, token, hostname string, a swarm
 }
 
 func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.PrivateKey, req *pb.JoinRequest,
-	conditions []Precondition) (Joined, error) {
+	conditions []func(Needs) error) (Joined, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -86,8 +104,9 @@ func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.Private
 	req.Preview = len(conditions) > 0
 	c, err := pb.NewCAClient(conn).Join(ctx, req)
 	if err == nil && len(c.GetCert()) == 0 { // an older manager knows no preview, and has added the node
+		needs := Needs{uint16(c.GetDataPathPort()), swarmnet.VNI(c.GetIngressVni()), uint16(c.GetEncryptionPort())}
 		for _, check := range conditions {
-			if err := check(uint16(c.GetDataPathPort()), swarmnet.VNI(c.GetIngressVni())); err != nil {
+			if err := check(needs); err != nil {
 				return Joined{}, err
 			}
 		}

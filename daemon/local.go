@@ -58,7 +58,11 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	if err := d.checkPorts(addrs, spec.DataPathPort, swarmnet.FirstVNI, adviceForInit); err != nil {
+	needs := ca.Needs{DataPathPort: spec.DataPathPort, Ingress: swarmnet.FirstVNI}
+	if spec.Encryption.All {
+		needs.EncryptionPort = spec.Encryption.WithDefaults().Port
+	}
+	if err := d.checkPorts(addrs, needs, adviceForInit); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	now := time.Now()
@@ -121,8 +125,8 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	joined, err := ca.Join(ctx, req.GetRemotes(), req.GetToken(), d.cfg.Hostname, availability(req.GetAvailability()),
-		func(port uint16, vni swarmnet.VNI) error { return d.checkPorts(addrs, port, vni, adviceForJoin) })
+	joined, err := ca.JoinIf(ctx, req.GetRemotes(), req.GetToken(), d.cfg.Hostname, availability(req.GetAvailability()),
+		func(needs ca.Needs) error { return d.checkPorts(addrs, needs, adviceForJoin) })
 	if err != nil {
 		if _, ok := status.FromError(err); ok {
 			return nil, err

@@ -7,7 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 )
@@ -20,11 +21,12 @@ const (
 
 // checkPorts returns an error if other programs use the ports that a member needs. Docker Swarm has the same defaults.
 // The daemon does not choose other ports by itself, because the firewalls between the hosts must know them.
-func (d *daemon) checkPorts(addrs addresses, dataPath uint16, ingress swarmnet.VNI, advice string) error {
+func (d *daemon) checkPorts(addrs addresses, needs ca.Needs, advice string) error {
+	dataPath := needs.DataPathPort
 	var problems []string
 	local := record{Addresses: addrs}.local()
 	vxlan, err := look.VXLANPort(look.Config{
-		NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: local.VTEP, Port: dataPath, Ingress: ingress,
+		NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: local.VTEP, Port: dataPath, Ingress: needs.Ingress,
 	})
 	if err != nil {
 		d.log.Warn("cannot tell whether the data path port is free", "err", err)
@@ -37,6 +39,16 @@ func (d *daemon) checkPorts(addrs addresses, dataPath uint16, ingress swarmnet.V
 	if holder := look.Holder(netip.AddrPortFrom(local.Host, port)); holder != "" {
 		problems = append(problems, fmt.Sprintf("port %d for gossip is taken by %s: %s",
 			port, holder, doctor.OtherGossipPort(look.FreePort(port))))
+	}
+	if tunnel := needs.EncryptionPort; tunnel != 0 {
+		holder := agent.UDPHolder(tunnel)
+		if tunnel == port {
+			holder = "this node's gossip"
+		}
+		if holder != "" {
+			problems = append(problems, fmt.Sprintf("UDP port %d for encrypted networks is taken by %s: "+
+				"free it, or choose another with `swarmnet cluster update --encryption-port`", tunnel, holder))
+		}
 	}
 	if problems == nil {
 		return nil

@@ -249,7 +249,9 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	}
 	cluster, _ := copied.Cluster()
 	ingress, _ := copied.IngressNetwork()
-	if err := d.checkPorts(addrs, cluster.Spec.DataPathPort, ingress.VNI, adviceForJoin); err != nil {
+	// The port of WireGuard is left out, because only the restored cluster can change it.
+	needs := ca.Needs{DataPathPort: cluster.Spec.DataPathPort, Ingress: ingress.VNI}
+	if err := d.checkPorts(addrs, needs, adviceForJoin); err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	var trial *swarmnet.Cluster

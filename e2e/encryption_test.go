@@ -166,6 +166,54 @@ func TestE2EEncryptedNetwork(t *testing.T) {
 	s.sawOnlyWireGuard(s.wire)
 }
 
+// holdUDP starts a program on a node's host that binds a UDP port.
+func (c cluster) holdUDP(node string, port int) {
+	c.t.Helper()
+	c.onHost(node, fmt.Sprintf("swarmnet whoami --port %d >/dev/null 2>&1 &", port))
+	labtest.Eventually(c.t, "the port to be bound", func() error {
+		if c.onHost(node, fmt.Sprintf("ss -Hlun sport = :%d", port)) == "" {
+			return fmt.Errorf("nothing has port %d", port)
+		}
+		return nil
+	})
+}
+
+// No command turns encryption on, moves it or adds a node if the tunnel would not get its port.
+func TestE2EEncryptionPortIsTaken(t *testing.T) {
+	t.Parallel()
+	if wireguard.Implementation() == "" {
+		t.Skip("neither WireGuard nor /dev/net/tun is available")
+	}
+	s := secretLab{cluster: hosts(t, 4)}
+	s.do("cluster init")
+	join := []string{"cluster", "join", "--token", s.do("cluster join-token -q manager"), "192.0.2.1"}
+	s.must("n2", join...)
+	s.must("n3", join...)
+	refused := func(line string, why ...string) {
+		t.Helper()
+		s.refused("n1", 1, why, strings.Fields(line)...)
+	}
+	s.holdUDP("n3", 51820)
+	s.do("service create --name vpn --replicas 0 -p mode=host,published=51821,target=80,protocol=udp -- sleep 1000")
+	s.must("n2", "run", "-d", "-p", "51822:80/udp", "--", "sleep", "1000")
+	refused("cluster update --encrypt-all", "port 51820", "swarmnet (pid ", "on node n3", "--encryption-port")
+	refused("network create -d overlay --encrypted secret", "port 51820", "on node n3")
+	refused("cluster update --encrypt-all --encryption-port 7946", "the gossip of node")
+	refused("cluster update --encrypt-all --encryption-port 51821", "service vpn")
+	refused("cluster update --encrypt-all --encryption-port 51822", "a sandbox", "on node n2")
+	s.printsSoon("false", "network", "inspect", "--format", "{{.Encrypted}}", "ingress")
+
+	s.do("cluster update --encryption-port 51823")
+	s.do("network create -d overlay --encrypted secret")
+	s.diagnoses("n1", 0, "node ok n2 .*51823/udp", "node ok n3 .*51823/udp")
+	s.do("cluster update --encrypt-all") // the tunnels have the port
+	refused("cluster update --encryption-port 51820", "on node n3")
+	refused("service create -p 51823:80/udp -- sleep 1000", "used by encrypted networks")
+	refused("service update --publish-add 51823:80/udp vpn", "used by encrypted networks")
+	s.holdUDP("n4", 51823)
+	s.refused("n4", 1, []string{"UDP port 51823 for encrypted networks is taken by swarmnet"}, join...)
+}
+
 // TestE2EEncryptAll encrypts a running cluster on an IPv6 underlay, narrows a path, moves the port, and goes back.
 func TestE2EEncryptAll(t *testing.T) {
 	if testing.Short() {
@@ -187,8 +235,11 @@ func TestE2EEncryptAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.carriesFullPackets(1310)
-	s.do("cluster update --encryption-port 7946") // that of gossip
-	s.printsSoon("UDP port 7946 is used", "node", "inspect", "n2")
+	s.holdUDP("n2", 7947)
+	s.stopDaemon("n2") // so that it cannot be asked for the port
+	s.do("cluster update --encryption-port 7947")
+	s.startDaemon("n2")
+	s.printsSoon("UDP port 7947 is used", "node", "inspect", "n2")
 	s.do("cluster update --encryption-port 51821")
 	s.works(three...)
 	s.sawOnlyWireGuard(wire)

@@ -43,6 +43,15 @@ func (m *Manager) NodeLogs() (logs controlapi.LogsFunc, done func()) {
 	}, done
 }
 
+// TunnelPortHolders returns a function that asks a node what has a UDP port. done closes its connections.
+func (m *Manager) TunnelPortHolders() (holder controlapi.HolderFunc, done func()) {
+	ask, done := m.askNodes()
+	return func(ctx context.Context, n swarmnet.Node, port uint16) (string, error) {
+		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_TunnelPort{TunnelPort: uint32(port)}})
+		return a.GetPortHolder(), err
+	}, done
+}
+
 // askFunc sends a question to a node, through the manager that holds the node's session.
 type askFunc func(context.Context, swarmnet.Node, *pb.Question) (*pb.Answer, error)
 

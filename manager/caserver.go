@@ -53,7 +53,11 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 	}
 	if req.GetPreview() {
 		ingress, _ := s.m.View().IngressNetwork()
-		return &pb.Certificate{DataPathPort: uint32(cluster.Spec.DataPathPort), IngressVni: uint32(ingress.VNI)}, nil
+		preview := &pb.Certificate{DataPathPort: uint32(cluster.Spec.DataPathPort), IngressVni: uint32(ingress.VNI)}
+		if s.m.View().Encrypts() {
+			preview.EncryptionPort = uint32(cluster.Spec.Encryption.WithDefaults().Port)
+		}
+		return preview, nil
 	}
 	joining := swarmnet.Node{ID: id, Description: swarmnet.NodeDescription{Hostname: req.GetHostname()}}
 	subject := ca.Subject{Cluster: cluster.ID, Node: id, Kind: ca.KindOf(role)}

@@ -38,6 +38,9 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 	if q.GetDrift() != nil && s.cfg.Drift != nil {
 		a.What, err = &pb.Answer_Drift{Drift: s.cfg.Drift(ctx, q.GetDrift())}, nil
 	}
+	if port := uint16(q.GetTunnelPort()); port != 0 && s.cfg.TunnelPortHolder != nil {
+		a.What, err = &pb.Answer_PortHolder{PortHolder: s.cfg.TunnelPortHolder(port)}, nil
+	}
 	if err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}

@@ -43,6 +43,8 @@ type Config struct {
 	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
 	// Probe sends packets to the ports of another node. If it is nil, that node cannot request this.
 	Probe ProbeFunc
+	// TunnelPortHolder answers the question tunnel_port. It may be nil.
+	TunnelPortHolder func(port uint16) string
 	// Node is this node. Removed is called each time that the managers report that they have removed it. It is also
 	// called if another machine uses its identity; by is then the address of that machine. It must not block.
 	Node    swarmnet.NodeID

@@ -50,6 +50,12 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 		if err := limits.Cluster(spec).CheckUpdate(limits.Cluster(c.Spec)); err != nil {
 			return edit{}, status.Error(codes.InvalidArgument, err.Error())
 		}
+		ownEncrypted := func(n swarmnet.Network) bool { return n.Spec.Encrypted }
+		if spec.Encryption.All || slices.ContainsFunc(slices.Collect(v.Networks()), ownEncrypted) {
+			if err := s.checkTunnelPort(ctx, v, spec.Encryption); err != nil {
+				return edit{}, err
+			}
+		}
 		cmd := state.UpdateCluster{Spec: spec}
 		if v.Level() >= state.SpecLevel {
 			cmd.Version = basis(req.GetVersion(), c.Meta.Updated, next, req.GetSpec())

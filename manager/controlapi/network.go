@@ -40,6 +40,16 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 	if err := s.checkMTU(ctx, spec); err != nil {
 		return nil, err
 	}
+	if c, _ := s.b.View().Cluster(); spec.Encrypted || c.Spec.Encryption.All {
+		v, err := s.read(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c, _ = v.Cluster()
+		if err := s.checkTunnelPort(ctx, v, c.Spec.Encryption); err != nil {
+			return nil, err
+		}
+	}
 	n := swarmnet.Network{ID: swarmnet.NetworkID(wire.NewID(ctx, "network", spec.Name)), Spec: spec}
 	_, _, err = s.write(ctx, state.CreateNetwork{Network: n})
 	if now, ok := s.b.View().Network(n.ID); ok { // even after an error: this request has created it before

@@ -87,6 +87,9 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 	if err != nil {
 		return nil, err
 	}
+	if err := checkPublished(v, nil, spec.Ports); err != nil {
+		return nil, err
+	}
 	svc := swarmnet.Service{ID: swarmnet.ServiceID(wire.NewID(ctx, "service", spec.Name)), Spec: spec}
 	_, _, err = s.write(ctx, state.CreateService{Service: svc})
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
@@ -116,7 +119,11 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 		if err != nil {
 			return e, err
 		}
-		if svc.Spec, err = serviceSpec(v, next, &svc.Spec); err != nil {
+		was := svc.Spec
+		if svc.Spec, err = serviceSpec(v, next, &was); err != nil {
+			return e, err
+		}
+		if err := checkPublished(v, was.Ports, svc.Spec.Ports); err != nil {
 			return e, err
 		}
 		version := basis(req.GetVersion(), svc.Meta.Updated, next, req.GetSpec())

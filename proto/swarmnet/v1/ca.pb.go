@@ -301,6 +301,8 @@ type Certificate struct {
 	DataPathPort uint32 `protobuf:"varint,7,opt,name=data_path_port,json=dataPathPort,proto3" json:"data_path_port,omitempty"`
 	// VNI of the ingress network, or 0 if there is none. Only set for JoinRequest.preview.
 	IngressVni uint32 `protobuf:"varint,8,opt,name=ingress_vni,json=ingressVni,proto3" json:"ingress_vni,omitempty"`
+	// UDP port of WireGuard, or 0 if there is no encrypted network. Only set for JoinRequest.preview.
+	EncryptionPort uint32 `protobuf:"varint,9,opt,name=encryption_port,json=encryptionPort,proto3" json:"encryption_port,omitempty"`
 	// Unlock key. Only Join sets it, for a manager of a cluster with autolock.
 	UnlockKey     string `protobuf:"bytes,30,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -393,6 +395,13 @@ func (x *Certificate) GetIngressVni() uint32 {
 	return 0
 }
 
+func (x *Certificate) GetEncryptionPort() uint32 {
+	if x != nil {
+		return x.EncryptionPort
+	}
+	return 0
+}
+
 func (x *Certificate) GetUnlockKey() string {
 	if x != nil {
 		return x.UnlockKey
@@ -424,7 +433,7 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\x04root\x18\x01 \x01(\fR\x04root\x12\x1b\n" +
 	"\tend_stage\x18\x02 \x01(\rR\bendStage\x12\x1d\n" +
 	"\n" +
-	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\x9c\x02\n" +
+	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\xc5\x02\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x17\n" +
@@ -435,7 +444,8 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\bmanagers\x18\x06 \x03(\tR\bmanagers\x12$\n" +
 	"\x0edata_path_port\x18\a \x01(\rR\fdataPathPort\x12\x1f\n" +
 	"\vingress_vni\x18\b \x01(\rR\n" +
-	"ingressVni\x12#\n" +
+	"ingressVni\x12'\n" +
+	"\x0fencryption_port\x18\t \x01(\rR\x0eencryptionPort\x12#\n" +
 	"\n" +
 	"unlock_key\x18\x1e \x01(\tB\x04ص\x18\x01R\tunlockKey2\xae\x02\n" +
 	"\x02CA\x12C\n" +

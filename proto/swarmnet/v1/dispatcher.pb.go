@@ -1101,6 +1101,7 @@ type Question struct {
 	//	*Question_Probe
 	//	*Question_Trace
 	//	*Question_Drift
+	//	*Question_TunnelPort
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1195,6 +1196,15 @@ func (x *Question) GetDrift() *DriftQuestion {
 	return nil
 }
 
+func (x *Question) GetTunnelPort() uint32 {
+	if x != nil {
+		if x, ok := x.What.(*Question_TunnelPort); ok {
+			return x.TunnelPort
+		}
+	}
+	return 0
+}
+
 type isQuestion_What interface {
 	isQuestion_What()
 }
@@ -1224,6 +1234,11 @@ type Question_Drift struct {
 	Drift *DriftQuestion `protobuf:"bytes,5,opt,name=drift,proto3,oneof"`
 }
 
+type Question_TunnelPort struct {
+	// Asks what keeps the tunnel of encrypted networks from this UDP port of the host.
+	TunnelPort uint32 `protobuf:"varint,9,opt,name=tunnel_port,json=tunnelPort,proto3,oneof"`
+}
+
 func (*Question_Diff) isQuestion_What() {}
 
 func (*Question_Logs) isQuestion_What() {}
@@ -1233,6 +1248,8 @@ func (*Question_Probe) isQuestion_What() {}
 func (*Question_Trace) isQuestion_What() {}
 
 func (*Question_Drift) isQuestion_What() {}
+
+func (*Question_TunnelPort) isQuestion_What() {}
 
 type DriftQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1510,6 +1527,7 @@ type Answer struct {
 	//	*Answer_Probe
 	//	*Answer_Trace
 	//	*Answer_Drift
+	//	*Answer_PortHolder
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1613,6 +1631,15 @@ func (x *Answer) GetDrift() *NodeDrift {
 	return nil
 }
 
+func (x *Answer) GetPortHolder() string {
+	if x != nil {
+		if x, ok := x.What.(*Answer_PortHolder); ok {
+			return x.PortHolder
+		}
+	}
+	return ""
+}
+
 type isAnswer_What interface {
 	isAnswer_What()
 }
@@ -1642,6 +1669,11 @@ type Answer_Drift struct {
 	Drift *NodeDrift `protobuf:"bytes,6,opt,name=drift,proto3,oneof"`
 }
 
+type Answer_PortHolder struct {
+	// Answer to tunnel_port, such as "openvpn (pid 712)". Empty: the port is free, or the tunnel has it.
+	PortHolder string `protobuf:"bytes,9,opt,name=port_holder,json=portHolder,proto3,oneof"`
+}
+
 func (*Answer_Diff) isAnswer_What() {}
 
 func (*Answer_Error) isAnswer_What() {}
@@ -1653,6 +1685,8 @@ func (*Answer_Probe) isAnswer_What() {}
 func (*Answer_Trace) isAnswer_What() {}
 
 func (*Answer_Drift) isAnswer_What() {}
+
+func (*Answer_PortHolder) isAnswer_What() {}
 
 type ProbeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2277,14 +2311,16 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestionB\t\n" +
-	"\amessage\"\x83\x02\n" +
+	"\amessage\"\xa6\x02\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
 	"\x04logs\x18\x03 \x01(\v2\x19.swarmnet.v1.LogsQuestionH\x00R\x04logs\x121\n" +
 	"\x05probe\x18\b \x01(\v2\x19.swarmnet.v1.ProbeRequestH\x00R\x05probe\x121\n" +
 	"\x05trace\x18\x04 \x01(\v2\x19.swarmnet.v1.TraceRequestH\x00R\x05trace\x122\n" +
-	"\x05drift\x18\x05 \x01(\v2\x1a.swarmnet.v1.DriftQuestionH\x00R\x05driftB\x06\n" +
+	"\x05drift\x18\x05 \x01(\v2\x1a.swarmnet.v1.DriftQuestionH\x00R\x05drift\x12!\n" +
+	"\vtunnel_port\x18\t \x01(\rH\x00R\n" +
+	"tunnelPortB\x06\n" +
 	"\x04what\"W\n" +
 	"\rDriftQuestion\x12\x12\n" +
 	"\x04wait\x18\x01 \x01(\bR\x04wait\x122\n" +
@@ -2304,7 +2340,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xa8\x02\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xcb\x02\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
@@ -2312,7 +2348,9 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x04logs\x18\x04 \x01(\v2\x17.swarmnet.v1.LogsAnswerH\x00R\x04logs\x120\n" +
 	"\x05probe\x18\b \x01(\v2\x18.swarmnet.v1.ProbeAnswerH\x00R\x05probe\x120\n" +
 	"\x05trace\x18\x05 \x01(\v2\x18.swarmnet.v1.TraceResultH\x00R\x05trace\x12.\n" +
-	"\x05drift\x18\x06 \x01(\v2\x16.swarmnet.v1.NodeDriftH\x00R\x05driftB\x06\n" +
+	"\x05drift\x18\x06 \x01(\v2\x16.swarmnet.v1.NodeDriftH\x00R\x05drift\x12!\n" +
+	"\vport_holder\x18\t \x01(\tH\x00R\n" +
+	"portHolderB\x06\n" +
 	"\x04what\"\x81\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
@@ -2530,6 +2568,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Probe)(nil),
 		(*Question_Trace)(nil),
 		(*Question_Drift)(nil),
+		(*Question_TunnelPort)(nil),
 	}
 	file_swarmnet_v1_dispatcher_proto_msgTypes[22].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
@@ -2538,6 +2577,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Answer_Probe)(nil),
 		(*Answer_Trace)(nil),
 		(*Answer_Drift)(nil),
+		(*Answer_PortHolder)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

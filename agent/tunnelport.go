@@ -1,0 +1,37 @@
+package agent
+
+import (
+	"net/netip"
+	"os"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/hostport"
+	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
+)
+
+// tunnelPortHolder returns what keeps the tunnel from a UDP port of the host, or "".
+func (a *Agent) tunnelPortHolder(port uint16) string {
+	fabric := okernel.New(okernel.Config{NetnsDir: a.cfg.netnsDir()})
+	if fabric.TunnelPort() == port { // it is about to be removed, or was just made
+		return ""
+	}
+	holder := UDPHolder(port)
+	if fabric.TunnelPort() == port {
+		return ""
+	}
+	return holder
+}
+
+// UDPHolder returns the program that has bound a UDP port of the host, or "".
+func UDPHolder(port uint16) string {
+	switch who, bound := hostport.Find(swarmnet.UDP, netip.Addr{}, port); {
+	case !bound:
+		return ""
+	case who.PID == os.Getpid():
+		return "a sandbox or task that publishes it"
+	case who.PID == 0:
+		return "a VPN in the kernel, or a program that cannot be seen"
+	default:
+		return who.String()
+	}
+}
