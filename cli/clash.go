@@ -26,8 +26,11 @@ func (a *app) noteServiceNetworks(ctx context.Context, s swarmnet.ServiceSpec) {
 		return
 	}
 	published := slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishIngress })
-	var on []swarmnet.Network
+	var on, bridge []swarmnet.Network
 	for _, n := range set.All {
+		if n.ID == swarmnet.PredefinedNetworkID(swarmnet.DriverBridge) {
+			bridge = append(bridge, n.Network)
+		}
 		named := slices.ContainsFunc(s.Networks, func(w swarmnet.NetworkAttachment) bool {
 			found, err := set.Find(string(w.Network))
 			return err == nil && found.ID == n.ID
@@ -36,8 +39,11 @@ func (a *app) noteServiceNetworks(ctx context.Context, s swarmnet.ServiceSpec) {
 			on = append(on, n.Network)
 		}
 	}
+	if slices.ContainsFunc(on, func(n swarmnet.Network) bool { return n.HasGateway() || n.Spec.Ingress }) {
+		bridge = nil // the tasks do not get it
+	}
 	if set.ClusterErr == nil {
-		a.noteIPv4Only(s, on)
+		a.noteIPv4Only(s, slices.Concat(on, bridge))
 	}
 	if len(on) > 0 {
 		a.noteClashes(ctx, on...)

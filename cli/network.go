@@ -39,7 +39,8 @@ whole cluster:
 ` + driverHelp() + `
 Every network has IPv4. With --ipv6 it also has IPv6, and then names, virtual addresses and
 published ports have both. Ports in ingress mode have IPv6 if the ingress network has it. The one
-that a new cluster gets does.
+that a new cluster gets does. On a host without IPv4, --ipv6 is the default for bridge and overlay
+networks that are not internal.
 
 Without --subnet, a subnet is chosen that does not overlap the routes of any host that the network
 may reach. A given subnet of an overlay may overlap them. The command then names the nodes and their
@@ -67,6 +68,9 @@ docker's names of options.`,
 			}
 			if s.Encrypted && s.Driver != swarmnet.DriverOverlay {
 				return usagef("--encrypted goes with -d overlay: only traffic between nodes is encrypted")
+			}
+			if !cmd.Flags().Changed("ipv6") {
+				s.IPv6 = a.needsIPv6(cmd.Context(), s)
 			}
 			id, err := a.ops().CreateNetwork(cmd.Context(), s)
 			if err != nil {
@@ -282,4 +286,15 @@ func (a *app) prune(ctx context.Context, set ops.NetworkSet, pass func(network) 
 		fmt.Fprintln(a.stdout, n.Spec.Name)
 	}
 	return errors.Join(errs...)
+}
+
+// needsIPv6 reports whether a network would refuse all clients without IPv6, because the daemon's host has no IPv4.
+func (a *app) needsIPv6(ctx context.Context, s swarmnet.NetworkSpec) bool {
+	const leastMTU = 1280 // RFC 8200
+	routed := (s.Driver == swarmnet.DriverBridge || s.Driver == swarmnet.DriverOverlay) && !s.Internal
+	if mtu := s.WantedMTU(); !routed || mtu != 0 && mtu < leastMTU {
+		return false
+	}
+	info, _ := a.info(ctx) // only the local socket tells
+	return info.GetIpv6Only()
 }

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
 // hostAddr is an address of the host that other hosts could reach, with its interface.
@@ -62,6 +64,23 @@ func (h hostAddrs) only(owner string) (netip.Addr, error) {
 	return netip.Addr{}, fmt.Errorf("%s has several addresses, %s: choose one", owner, strings.Join(all, ", "))
 }
 
+// outer leaves out the addresses of loopback and of the host's containers.
+func (h hostAddrs) outer() hostAddrs {
+	return h.where(func(a hostAddr) bool {
+		return a.link != "lo" && !strings.HasPrefix(a.link, "swarmnet") && !strings.HasPrefix(a.link, "docker")
+	})
+}
+
+// ipv6Only reports whether the host has a default route only for IPv6. Without any, its addresses decide.
+func ipv6Only() bool {
+	if source, err := fabric.ChooseVTEP("", netip.Addr{}); err == nil {
+		return source.Is6()
+	}
+	all, _ := readHostAddrs() // without any, the answer is no
+	all = all.outer()
+	return len(all) > 0 && !slices.ContainsFunc(all, func(a hostAddr) bool { return a.addr.Is4() })
+}
+
 // onlyHostAddr returns the host's only address, preferably IPv4. If there are several, it returns an error that asks
 // the user to choose.
 func onlyHostAddr() (netip.Addr, error) {
@@ -69,9 +88,7 @@ func onlyHostAddr() (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	addr, err := all.where(func(a hostAddr) bool {
-		return a.link != "lo" && !strings.HasPrefix(a.link, "swarmnet") && !strings.HasPrefix(a.link, "docker")
-	}).only("this host")
+	addr, err := all.outer().only("this host")
 	if err != nil {
 		return addr, fmt.Errorf("%w with --advertise-addr", err)
 	}

@@ -244,7 +244,7 @@ func (s *localServer) Info(ctx context.Context, _ *pb.InfoRequest) (*pb.InfoResp
 		Version: version.Version, Commit: version.Commit, GoVersion: runtime.Version(), Kernel: kernelRelease(),
 		Features: d.features, Balancer: d.balancing.String(), BalancerWhy: d.balancing.Why(), Hostname: d.cfg.Hostname,
 		Uptime: durationpb.New(time.Since(d.started).Round(time.Second)),
-		State:  "inactive", HighestFeatureLevel: version.FeatureLevel,
+		State:  "inactive", HighestFeatureLevel: version.FeatureLevel, Ipv6Only: ipv6Only(),
 	}
 	d.mu.Lock()
 	m, lastErr, removed := d.member, d.lastErr, d.removed

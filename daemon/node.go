@@ -29,6 +29,7 @@ func (d *daemon) openLocal() error {
 	if err != nil {
 		d.log.Warn("the host's routes cannot be read: the predefined network may overlap one", "err", err)
 	}
+	env.IPv6Only = ipv6Only()
 	d.local, err = store.Open(filepath.Join(d.cfg.DataDir, "local"), env, d.log)
 	if err != nil {
 		return err

@@ -38,7 +38,25 @@ func (s State) Predefine(env Env) State {
 		}
 		s = s.withNetwork(n)
 	}
+	if env.IPv6Only {
+		s = s.withBridgeIPv6(env)
+	}
 	return s
+}
+
+// withBridgeIPv6 adds an IPv6 subnet to the predefined bridge, unless that has members. They would lack an address.
+func (s State) withBridgeIPv6(env Env) State {
+	n := s.Networks[swarmnet.PredefinedNetworkID(swarmnet.DriverBridge)]
+	if n.Spec.IPv6 || !n.Allocated() || len(s.held(n.ID)) > 0 {
+		return s
+	}
+	p, ok := ipam.NextSubnet([]swarmnet.AddrPool{ipam.ULA("network", string(n.ID))}, true, s.usedPrefixes(env, true))
+	if !ok {
+		return s
+	}
+	n.Spec.IPv6, n.Meta.UpdatedAt = true, env.Now
+	n.Subnets = append(slices.Clip(n.Subnets), ipam.Make(p, swarmnet.IPAMConfig{}, false))
+	return s.withNetwork(n)
 }
 
 // CreateNetwork creates a node-local network.

@@ -87,6 +87,8 @@ type Env struct {
 	// are in octets; missing entries and 0 mean unknown.
 	MTUs   map[string]int
 	WayOut int
+	// IPv6Only is set if the host reaches other networks by IPv6 alone. Only Predefine reads it.
+	IPv6Only bool
 	// Cluster are the networks of the cluster that this node knows.
 	Cluster []swarmnet.Network
 	// Conf reads and checks the configuration file in a network's options and returns swarmnet.Network.Conf. It is

@@ -934,7 +934,9 @@ type InfoResponse struct {
 	// The unlock key has not been given since the start. A worker goes on without it.
 	Locked bool `protobuf:"varint,31,opt,name=locked,proto3" json:"locked,omitempty"`
 	// The translation that the node expects of 1:1 NAT, as "PUBLIC to LOCAL". Empty: its addresses are the host's own.
-	Nat           string `protobuf:"bytes,32,opt,name=nat,proto3" json:"nat,omitempty"`
+	Nat string `protobuf:"bytes,32,opt,name=nat,proto3" json:"nat,omitempty"`
+	// The host reaches other networks by IPv6 alone.
+	Ipv6Only      bool `protobuf:"varint,33,opt,name=ipv6_only,json=ipv6Only,proto3" json:"ipv6_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1170,6 +1172,13 @@ func (x *InfoResponse) GetNat() string {
 		return x.Nat
 	}
 	return ""
+}
+
+func (x *InfoResponse) GetIpv6Only() bool {
+	if x != nil {
+		return x.Ipv6Only
+	}
+	return false
 }
 
 type LogsRequest struct {
@@ -2968,7 +2977,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\x10\n" +
 	"\x0eUnlockResponse\"\r\n" +
-	"\vInfoRequest\"\x98\a\n" +
+	"\vInfoRequest\"\xb5\a\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -3002,7 +3011,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15feature_level_held_by\x18\x1a \x03(\tR\x12featureLevelHeldBy\x12\x1a\n" +
 	"\bautolock\x18\x1e \x01(\bR\bautolock\x12\x16\n" +
 	"\x06locked\x18\x1f \x01(\bR\x06locked\x12\x10\n" +
-	"\x03nat\x18  \x01(\tR\x03nat\"\xb1\x01\n" +
+	"\x03nat\x18  \x01(\tR\x03nat\x12\x1b\n" +
+	"\tipv6_only\x18! \x01(\bR\bipv6Only\"\xb1\x01\n" +
 	"\vLogsRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
