@@ -280,7 +280,9 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 	}
 	if was != nil {
 		was.releaseAddresses(ctx)
-		was.resign(ctx)
+		if was.id.ClusterID() != cluster.ID { // the nodes of the backup's own cluster must not forget this address
+			was.resign(ctx)
+		}
 		if err := was.leave(ctx); err != nil {
 			return err
 		}

@@ -5,6 +5,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // pairAndSpareHost returns three hosts, of which n1 and n2 are a cluster with the attachable network app.
@@ -82,5 +85,15 @@ func TestE2ETrialOfABackupDisturbsNobody(t *testing.T) {
 	}
 	for _, n := range []string{"n1", "n2"} {
 		c.bash(n, "! grep -F 192.0.2.3 "+c.Log(n))
+	}
+}
+
+// The nodes know no other address of the restored cluster than that of its former manager, so they must not forget it.
+func TestE2ERestoreOnALiveManager(t *testing.T) {
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
+	c.must("n1", "cluster", "restore", "--force", c.backUp())
+	for _, n := range []string{"n2", "n3", "n4"} {
+		c.awaitNode(n, "ready")
 	}
 }
