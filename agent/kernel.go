@@ -27,7 +27,10 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 		if keys, err = loadTunnelKeys(cfg.tunnelKeyFile()); err != nil {
 			return parts{}, err
 		}
-		m, err := member.New(member.Config{NodeID: cfg.NodeID, Name: cfg.Hostname, BindAddr: cfg.GossipAddr, Key: key, Logger: cfg.Logger})
+		m, err := member.New(member.Config{
+			NodeID: cfg.NodeID, Name: cfg.Hostname, BindAddr: cfg.LocalGossip, Advertise: cfg.GossipAddr,
+			Key: key, Logger: cfg.Logger,
+		})
 		if err != nil {
 			return parts{}, err
 		}
@@ -42,10 +45,11 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 	boxes := sandbox.New(sandbox.Config{NetnsDir: cfg.netnsDir(), FabricNS: fabric.Path(), Logger: cfg.Logger})
 	watch.Sandboxes = boxes
 	keeper := firewall.New(firewall.Config{
-		Link: okernel.HostLink, Off: cfg.FirewallOff, Underlay: func() string { return fabric.UnderlayLink(cfg.VTEP) }, Clocks: clocks,
+		Link: okernel.HostLink, Off: cfg.FirewallOff, Clocks: clocks,
+		Underlay: func() string { return fabric.UnderlayLink(cfg.LocalVTEP) },
 	})
 	return parts{
-		fabric:    kernelFabric{fabric, keeper, cfg.VTEP, cfg.Logger},
+		fabric:    kernelFabric{fabric, keeper, cfg.LocalVTEP, cfg.Logger},
 		balancer:  newBalancer(cfg, kernel.Config{FabricNS: fabric.Path(), Dirty: dirty.mesh.Take, Clocks: clocks, Logger: cfg.Logger}),
 		sandboxes: kernelSandboxes{boxes, cni.New(cni.Config{Dir: cfg.CNIDir, Logger: cfg.Logger}), cfg.Logger, clocks},
 		gossip:    gossip,
@@ -64,13 +68,16 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 type kernelFabric struct {
 	*okernel.Fabric
 	firewall *firewall.Keeper
-	vtep     netip.Addr
+	vtep     netip.Addr // the host's own address
 	log      *slog.Logger
 }
 
 func (f kernelFabric) UnderlayMTU() (int, error) { return f.Fabric.UnderlayMTU(f.vtep) }
 
 func (f kernelFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade bool, err error) {
+	if d.VTEP.BitLen() == f.vtep.BitLen() { // behind NAT, the managers only know the public address
+		d.VTEP = f.vtep
+	}
 	ops, err := f.Fabric.Reconcile(ctx, d)
 	for _, op := range ops {
 		f.log.Debug("fabric", "op", op)

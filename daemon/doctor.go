@@ -64,8 +64,9 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 		}
 		unseen = append(unseen, f)
 	}
+	local := rec.local()
 	if member {
-		sight.VTEP, sight.Managers = rec.Addresses.VTEP, rec.Managers
+		sight.VTEP, sight.Managers = local.VTEP, rec.Managers
 		cert = certificate(filepath.Join(cfg.DataDir, "identity"))
 		if running.agent != nil {
 			set = running.agent.Assigned()
@@ -75,6 +76,9 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 		}
 		addClusterData(&sight, set)
 		sight.Managers = running.withoutStopped(sight.Managers, rec.Addresses.Advertise)
+		for i, addr := range sight.Managers {
+			sight.Managers[i] = rec.Addresses.route(local, addr)
+		}
 	}
 	sight.IPv6 = sight.IPv6 || running.IPv6
 	f := look.Observe(ctx, sight)
@@ -113,7 +117,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	}
 	addBalancer(&f, running.Balancer)
 	f.Skipped = append(f.Skipped, unseen...)
-	return doctor.Examine(f)
+	return append(doctor.Examine(f), natFindings(rec.Addresses, local, f.Nodes)...)
 }
 
 // withoutStopped leaves out the addresses of managers that are known to be locked or damaged. Other checks report them,
@@ -162,7 +166,7 @@ func addHostFacts(f *doctor.Facts, cfg Config, rec record, sight look.Config) {
 	f.DaemonDenied = errors.Is(unix.Access(cfg.SocketPath, unix.W_OK), fs.ErrPermission)
 	f.Fresh = !f.Member && !f.HasFabric
 	f.NoUnit = !hasUnit()
-	at := netip.AddrPortFrom(advertisedHost(rec), uint16(cfg.GossipPort))
+	at := netip.AddrPortFrom(rec.local().Host, uint16(cfg.GossipPort))
 	if f.Daemon != "" { // cfg has only defaults
 		at = cmp.Or(sight.Self.Description.GossipAddr, at)
 	}

@@ -62,7 +62,10 @@ func (d *daemon) answerProbe(ctx context.Context, m *pb.ProbeRequest) (*pb.Probe
 		return nil, errors.New("it does not know this node yet")
 	}
 	self := set.Nodes[set.Self].Description
-	sight := look.Config{NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), VTEP: self.VTEP, PingGossip: a.PingGossip}
+	sight := look.Config{NetnsDir: filepath.Join(d.cfg.RunDir, "netns"), PingGossip: a.PingGossip}
+	if m := d.current(); m != nil {
+		sight.VTEP = m.local.VTEP
+	}
 	addClusterData(&sight, set)
 	req := look.Request{Published: uint16(m.GetPublished())}
 	for _, own := range nodePorts(sight, self.GossipAddr.Port(), self.APIAddr) {

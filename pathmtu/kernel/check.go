@@ -90,7 +90,7 @@ func (c *Checker) open(p Prober) (out *net.UDPConn, in *net.IPConn, err error) {
 	}
 	err = netns.Do(p.HostNS, func() (err error) {
 		for _, port := range []uint16{c.port, 0} {
-			from := net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Self.VTEP, port))
+			from := net.UDPAddrFromAddrPort(netip.AddrPortFrom(source(p.Self.VTEP), port))
 			if out, err = net.ListenUDP("udp", from); err == nil {
 				c.port = uint16(out.LocalAddr().(*net.UDPAddr).Port)
 				break

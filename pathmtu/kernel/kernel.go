@@ -124,7 +124,8 @@ func (p Prober) open(to pathmtu.Peer) (*way, error) {
 	p, to = p.placed(), p.end(to)
 	w := &way{Prober: p, to: to, id: uint16(rand.Uint32()), seq: uint16(rand.Uint32())}
 	err := netns.Do(p.HostNS, func() (err error) {
-		w.out, err = net.DialUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Self.VTEP, 0)), net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.VTEP, p.Port)))
+		from := net.UDPAddrFromAddrPort(netip.AddrPortFrom(source(p.Self.VTEP), 0))
+		w.out, err = net.DialUDP("udp", from, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.VTEP, p.Port)))
 		return err
 	})
 	if err != nil {
@@ -139,6 +140,18 @@ func (p Prober) open(to pathmtu.Peer) (*way, error) {
 		return nil, err
 	}
 	return w, nil
+}
+
+// source returns the source address of VXLAN packets in the caller's namespace. This is the VTEP if the host has it.
+// Behind NAT, it is the source of the route to the VTEP. Connecting a UDP socket sends no packet.
+func source(vtep netip.Addr) netip.Addr {
+	for _, from := range []*net.UDPAddr{{IP: vtep.AsSlice()}, nil} {
+		if c, err := net.DialUDP("udp", from, net.UDPAddrFromAddrPort(netip.AddrPortFrom(vtep, 9))); err == nil {
+			defer c.Close()
+			return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+		}
+	}
+	return vtep
 }
 
 func (w *way) close() {
