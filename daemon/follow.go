@@ -99,7 +99,8 @@ func (d *daemon) move(m *member) {
 		}
 	}
 	m.rec = rec
-	if rec.Addresses != was.Addresses || rec.local() != m.local {
+	// Behind NAT, a host without a route has no better address than the last one.
+	if rec.Addresses != was.Addresses || rec.local() != m.local && rec.Addresses.check() == nil {
 		d.logAddresses(was, rec)
 		d.install(newMember(d, m.id, rec, nil))
 		close(m.moved)
