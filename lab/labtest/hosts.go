@@ -14,7 +14,7 @@ import (
 //	encrypted  all overlay networks of the cluster are encrypted
 //	iptables   every node masquerades all packets, by iptables
 //	nft        the same by nftables
-const HostsEnv = "SWARMNET_HOSTS"
+const HostsEnv = "SWARMNET_UNDERLAY"
 
 // masquerades are the commands for a catch-all masquerade, by their words in HostsEnv.
 var masquerades = map[string]string{

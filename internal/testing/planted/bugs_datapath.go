@@ -76,8 +76,8 @@ func dataPathBugs() []Bug {
 		Why:  "What is desired differs each time it is computed.",
 	}, {
 		Name: "overlay-move-untold", File: "overlay/diff.go",
-		Old:  "		case op.Kind == KindProxy && !newNetworks[op.VNI]:",
-		New:  "		case op.Kind == KindProxy && newNetworks[op.VNI]:",
+		Old:  "		case op.Kind == KindProxy && !newNetworks[op.VNI] ",
+		New:  "		case op.Kind == KindProxy && newNetworks[op.VNI] ",
 		Test: Test{overlay, "TestMoved"},
 		Why:  "Sandboxes go on sending to where an address was, until their kernel gives up.",
 	}, {
