@@ -7,11 +7,11 @@ import (
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
-// vxlanSourcePorts limits VXLAN packets to 64 source ports. Each port costs a conntrack entry on both hosts, and is one
+// vxlanSourcePorts limits VXLAN packets to 63 source ports. Each port costs a conntrack entry on both hosts, and is one
 // flow for ECMP and receive queues. A device without a range of its own takes that of its namespace for each packet
 // (udp_flow_src_port in include/net/udp.h). So existing devices follow, although their own range cannot be changed.
 // The fabric's few sockets get the same ports.
-var vxlanSourcePorts = [2]string{"net/ipv4/ip_local_port_range", "61000\t61064"}
+var vxlanSourcePorts = [2]string{"net/ipv4/ip_local_port_range", "61000\t61063"}
 
 // ensureSysctls enables forwarding in the fabric and on the host. The effective value of rp_filter is the maximum of
 // "all" and the device's own value, so both are set.
