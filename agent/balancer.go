@@ -37,7 +37,7 @@ func WouldBalance() (Balancing, error) { return kernel.Choose("auto", "") }
 
 func newBalancer(cfg Config, k kernel.Config) balancer {
 	k.Balancer = cfg.Balancing.New(k.Clocks)
-	k.OwnUDPPorts = []uint16{cfg.GossipAddr.Port()}
+	k.OwnUDPPorts, k.ReturnPath = []uint16{cfg.GossipAddr.Port()}, kernel.ReturnByFaster
 	return kernelBalancer{kernel.NewMeshApplier(k), kernel.NewVIPApplier(k), k.Balancer, cfg.Logger}
 }
 

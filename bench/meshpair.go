@@ -56,7 +56,9 @@ func newMeshNode(s *stage, host string, id swarmnet.NodeID) (*meshNode, error) {
 	clocks := &nft.Clocks{}
 	n := &meshNode{id: id}
 	n.fabric = okernel.New(okernel.Config{HostNS: s.path(host), NetnsDir: dir, Clocks: clocks})
-	n.mesh = ikernel.NewMeshApplier(ikernel.Config{HostNS: s.path(host), FabricNS: n.fabric.Path(), Clocks: clocks})
+	n.mesh = ikernel.NewMeshApplier(ikernel.Config{
+		HostNS: s.path(host), FabricNS: n.fabric.Path(), Clocks: clocks, ReturnPath: ikernel.ReturnByFaster,
+	})
 	n.boxes = sandbox.New(sandbox.Config{HostNS: s.path(host), NetnsDir: dir, FabricNS: n.fabric.Path()})
 	return n, nil
 }

@@ -25,7 +25,8 @@ const hairpinName = "swarmnet_hairpin"
 //	map services4_at { type inet_proto . inet_service . ipv4_addr : verdict }  ports on one of them
 //	map tcp4, tcp4_at, udp4, …                backends of the ports, see portPicks
 //	set direct4 { type ifname . ipv4_addr }   networks, each with its tasks
-//	prerouting:  iifname uplink accept                                 not from a sandbox
+//	prerouting:  ct mark & 0x10000 == 0x10000 accept                   from another node
+//	             iifname uplink accept                                 from the host
 //	             ct state new ip daddr @host4 meta l4proto . th dport vmap @services4
 //	             ct state new meta l4proto . th dport . ip daddr vmap @services4_at
 //	postrouting: ct status dnat iifname . ip daddr @direct4 masquerade
@@ -35,6 +36,7 @@ const hairpinName = "swarmnet_hairpin"
 func hairpinTable(uplink string, m ingress.Mesh, ports []ingress.Port, host []netip.Addr) nft.Table {
 	t := nft.Table{Family: nft.INet, Name: hairpinName}
 	pre := nft.Chain{Name: "prerouting", Base: base("nat", unix.NF_INET_PRE_ROUTING, priorityDstNAT), Rules: []nft.Rule{
+		nft.R(nft.INet, nft.CTMarkHas(markBit), nft.Accept()),
 		nft.R(nft.INet, nft.IIFName(uplink), nft.Accept()),
 	}}
 	post := nft.Chain{Name: "postrouting", Base: base("nat", unix.NF_INET_POST_ROUTING, prioritySrcNAT)}

@@ -122,3 +122,15 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 	t.Chains = append([]nft.Chain{first, pre, out, in, answers, invalid}, clientChains(cfg)...)
 	return t
 }
+
+// passingVXLAN returns the host's table with a first rule for incoming packets that accepts VXLAN. Nothing answers on
+// their ports, so conntrack calls them all new, and each would be looked up among the published ports.
+func passingVXLAN(t nft.Table, port uint16) nft.Table {
+	for i, c := range t.Chains {
+		if c.Name == "input" && port != 0 {
+			accept := nft.R(nft.INet, nft.L4Proto(unix.IPPROTO_UDP), nft.Dport.Is(port), nft.Accept())
+			t.Chains[i].Rules = append([]nft.Rule{accept}, c.Rules...)
+		}
+	}
+	return t
+}

@@ -204,14 +204,15 @@ const hiddenProto = 0x40
 
 // hideTable hides packets from IPVS that belong to connections of other nodes:
 //
-//	hide (forward, before IPVS):  meta mark & 0x10000 == 0x10000 meta nfproto ipv4 goto flip4
-//	show (postrouting, first):    the same, which undoes it
+//	hide (forward, before IPVS):  ct direction reply ct mark & 0x10000 == 0x10000 meta mark set ct mark goto flip4
+//	show (postrouting, first):    meta mark & 0x10000 == 0x10000 oifname "vx-*" meta mark set 0 goto flip4
+//	                              meta mark & 0x10000 == 0x10000 goto flip4
 //	flip4:                        @nh,72,8 set @nh,72,8 ^ 0x40     the protocol's field
 //
 // IPVS identifies a reply only by its addresses and ports. A client may use one source port for connections to two
 // nodes, and both connections may lead to the same task on this node. The replies of both then look the same, and
-// IPVS would translate the other node's replies to an address of this node. Those replies have a mark (see
-// fabricTable).
+// IPVS would translate the other node's replies to an address of this node. Their connections have a mark (see
+// fabricTable). The packet's own mark says that it is hidden, and must be gone again when it reaches a VXLAN device.
 //
 // The bit is flipped in a separate chain, in which nft(8) does not know the packet's family. Otherwise nft would list
 // the field by its name, and it cannot parse such a change of a named field.
@@ -221,8 +222,11 @@ func hideTable() nft.Table {
 	show := nft.Chain{Name: "show", Base: base("filter", unix.NF_INET_POST_ROUTING, priorityRaw)}
 	for _, v6 := range families {
 		flip := nft.Chain{Name: "flip" + suffix(v6), Rules: []nft.Rule{nft.R(nft.INet, nft.FlipProto(v6, hiddenProto))}}
-		r := nft.R(nft.INet, nft.MarkIs(markBit, markBit), nft.NFProto(v6), nft.GotoChain(flip.Name))
-		hide.Rules, show.Rules = append(hide.Rules, r), append(show.Rules, r)
+		family, hidden, next := nft.NFProto(v6), nft.MarkIs(markBit, markBit), nft.GotoChain(flip.Name)
+		hide.Rules = append(hide.Rules,
+			nft.R(nft.INet, family, nft.CTMarkHas(markBit), nft.CTReply(), nft.MarkFromCT(), next))
+		show.Rules = append(show.Rules, nft.R(nft.INet, hidden, family, nft.OIFPrefix("vx-"), nft.ClearMark(), next),
+			nft.R(nft.INet, hidden, family, next))
 		t.Chains = append(t.Chains, flip)
 	}
 	t.Chains = append(t.Chains, hide, show)

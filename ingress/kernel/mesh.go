@@ -32,6 +32,7 @@ type hostWant struct {
 	ports  []ingress.Port
 	called map[ingress.PortKey]uint16 // aliases of ports in the fabric
 	spared []ingress.PortKey          // see Holder.Spared
+	vxlan  uint16                     // the UDP port; 0: none
 }
 
 type fabricWant struct {
@@ -67,7 +68,9 @@ func (k *MeshApplier) Reconcile(ctx context.Context, m ingress.Mesh) (changes in
 	}
 	for _, step := range []func() (int, error){
 		func() (int, error) { return k.cfg.Balancer.Ports(ctx, k.cfg.FabricNS, k.cfg.FabricAddrs, inside) },
-		func() (int, error) { return k.ensureHost(ctx, hostWant{ports, called, k.sparedOf(ports)}) },
+		func() (int, error) {
+			return k.ensureHost(ctx, hostWant{ports, called, k.sparedOf(ports), k.routes.out.port})
+		},
 		func() (int, error) { return k.forgetFlows(ctx, want) },
 	} {
 		n, err := step()
@@ -110,7 +113,7 @@ func (k *MeshApplier) Held() []ingress.PortKey { return k.holder.Held() }
 func (k *MeshApplier) ensureHost(ctx context.Context, w hostWant) (changes int, err error) {
 	err = withKept(k.cfg.HostNS, k.cfg.Clocks, func(c *nft.Conn) error {
 		changes, err = k.host.ensure(ctx, c, w, restrictHost, func(w hostWant) []nft.Table {
-			return []nft.Table{sparing(hostTable(k.cfg, w.ports, w.called), w.spared)}
+			return []nft.Table{passingVXLAN(sparing(hostTable(k.cfg, w.ports, w.called), w.spared), w.vxlan)}
 		})
 		return err
 	})
@@ -126,13 +129,15 @@ func restrictHost(a, b hostWant) (hostWant, hostWant) {
 			}
 		}
 	}
-	return hostWant{was, a.called, a.spared}, hostWant{is, b.called, b.spared}
+	a.ports, b.ports = was, is
+	return a, b
 }
 
 // ensureFabric updates the tables and routes of the fabric. If the kernel refuses a table, the other objects are
 // still updated. refused has the reason, and most ports work without that table. err is an error that affects every
 // port.
 func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes int, refused, err error) {
+	by := k.cfg.ReturnPath.among(w.mesh)
 	packets := func(c *nft.Conn) (int, error) {
 		return k.fabric.ensure(ctx, c, w, restrictFabric, func(w fabricWant) []nft.Table {
 			t := w.sources.addTo(fabricTable(k.cfg, w.mesh), k.cfg.Uplink)
@@ -141,7 +146,7 @@ func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes i
 	}
 	frames := func(c *nft.Conn) (int, error) {
 		return k.bridge.ensure(ctx, c, ingress.Mesh{VNI: w.mesh.VNI, Twin: w.mesh.Twin, Peers: w.mesh.Peers}, restrictNothing, func(m ingress.Mesh) []nft.Table {
-			return []nft.Table{bridgeTable(k.cfg.ReturnPath, m)}
+			return []nft.Table{bridgeTable(k.cfg.ReturnPath.among(m), m)}
 		})
 	}
 	tables := func(ensure func(*nft.Conn) (int, error)) {
@@ -152,7 +157,7 @@ func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes i
 		}))
 	}
 	tables(packets)
-	if k.cfg.ReturnPath == ReturnByMAC { // the routes need this table
+	if by == ReturnByMAC { // the routes need this table
 		tables(frames)
 	}
 	n, err := k.ensureRoutes(ctx, w.mesh)
@@ -160,7 +165,7 @@ func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes i
 	if err != nil {
 		return changes, refused, err
 	}
-	if k.cfg.ReturnPath == ReturnByRoute { // the routes must exist before the table of ReturnByMAC is removed
+	if by == ReturnByRoute { // the routes must exist before the table of ReturnByMAC is removed
 		tables(frames)
 	}
 	return changes, refused, nil

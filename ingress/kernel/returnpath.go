@@ -26,11 +26,27 @@ const (
 	// ReturnByMAC has one route for all replies, to a placeholder neighbour. nftables then writes the MAC address of
 	// the entry node into each frame. Its cost does not depend on the number of nodes.
 	ReturnByMAC
-	// ReturnByRoute has a routing table and a rule for each entry node. It is for kernels that do not let a user
-	// namespace write Ethernet headers. On average, a reply passes half of the rules. With some hundred nodes, this
-	// costs about as much as the rest of its way.
+	// ReturnByRoute has a routing table and a rule for each entry node. Its routes lead straight to the VXLAN device,
+	// so it is the faster one in small clusters. On average, a reply passes half of the rules. With some hundred nodes,
+	// this costs about as much as the rest of its way. It also works on kernels that do not let a user namespace write
+	// Ethernet headers.
 	ReturnByRoute
+	// ReturnByFaster is ReturnByRoute up to fewPeers other nodes, and otherwise like the zero value.
+	ReturnByFaster
 )
+
+const fewPeers = 32
+
+// among returns ReturnByMAC or ReturnByRoute for a mesh.
+func (p ReturnPath) among(m ingress.Mesh) ReturnPath {
+	switch {
+	case p != ReturnByFaster:
+		return p
+	case len(m.Peers) <= fewPeers:
+		return ReturnByRoute
+	}
+	return probedReturnPath()
+}
 
 // probedReturnPath tests the kernel once in the life of the process.
 var probedReturnPath = sync.OnceValue(func() ReturnPath {
@@ -56,24 +72,28 @@ func tryTable(t nft.Table) error {
 	})
 }
 
-// bridgeTable changes the frames of replies to entry nodes:
+// bridgeTable changes the frames of replies to entry nodes for ReturnByMAC, which routes to a placeholder. For
+// ReturnByRoute the table is empty.
 //
-//	output: oifname vx-4096 ether daddr set meta mark map @entries  for ReturnByMAC, which routes to a placeholder
+//	output: meta mark & 0x10000 == 0 accept
+//	        oifname vx-4096 ether daddr set meta mark map @entries
 //	        oifname vx-4096 meta mark set 0                         VXLAN's outer route lookup would inherit the mark
 func bridgeTable(by ReturnPath, m ingress.Mesh) nft.Table {
-	out := nft.Chain{Name: "output", Base: base("filter", unix.NF_INET_LOCAL_OUT, priorityFilter)} // NF_BR_LOCAL_OUT has the same value
 	t := nft.Table{Family: nft.Bridge, Name: tableName}
+	if by != ReturnByMAC {
+		return t
+	}
+	out := nft.Chain{Name: "output", Base: base("filter", unix.NF_INET_LOCAL_OUT, priorityFilter)} // NF_BR_LOCAL_OUT has the same value
+	out.Rules = []nft.Rule{nft.R(nft.Bridge, nft.MarkIs(0, markBit), nft.Accept())}
 	add := func(device, set string, bit uint32) {
-		vx := nft.OIFName(device)
-		if by == ReturnByMAC {
-			entries := nft.Set{Name: set, Key: nft.TypeMark, Data: nft.TypeEther, Elems: map[string]string{}}
-			for _, p := range m.Peers {
-				entries.Elems[keyNative(entryMark(p.Node)|bit)] = keyMAC(p.MAC)
-			}
-			t.Sets = append(t.Sets, entries)
-			out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.EtherDaddrMap(entries.Name, nft.FieldMark)))
+		entries := nft.Set{Name: set, Key: nft.TypeMark, Data: nft.TypeEther, Elems: map[string]string{}}
+		for _, p := range m.Peers {
+			entries.Elems[keyNative(entryMark(p.Node)|bit)] = keyMAC(p.MAC)
 		}
-		out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.ClearMark()))
+		t.Sets = append(t.Sets, entries)
+		vx := nft.OIFName(device)
+		out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.EtherDaddrMap(entries.Name, nft.FieldMark)),
+			nft.R(nft.Bridge, vx, nft.ClearMark()))
 	}
 	if m.VNI != 0 {
 		add(overlay.VXLANName(m.VNI), "entries", 0)
@@ -113,8 +133,11 @@ func isBack(table int) bool {
 		table == twinTable || table>>16 == twinTables>>16
 }
 
-// devices has the indices of the fabric's interfaces for replies.
-type devices struct{ bridge, twin, uplink int }
+// devices has the indices of the fabric's interfaces for replies, and the UDP port of the VXLAN devices.
+type devices struct {
+	bridge, vxlan, twin, twinVXLAN, uplink int
+	port                                   uint16
+}
 
 // returnRoutes returns the routes for replies to the host and to entry nodes, and the rules for them.
 func returnRoutes(cfg Config, m ingress.Mesh, out devices) (routes []nl.Route, rules []nl.Rule) {
@@ -142,7 +165,7 @@ func returnRoutes(cfg Config, m ingress.Mesh, out devices) (routes []nl.Route, r
 		}
 		switch {
 		case len(entries) == 0:
-		case cfg.ReturnPath == ReturnByMAC:
+		case cfg.ReturnPath.among(m) == ReturnByMAC:
 			add(placeholder, out.bridge, backTable, backPriority, markBit, markBit)
 			if m.Twin {
 				add(placeholder, out.twin, twinTable, twinPriority, twinBit, twinBit)
@@ -152,10 +175,10 @@ func returnRoutes(cfg Config, m ingress.Mesh, out devices) (routes []nl.Route, r
 			rules = append(rules, nl.Rule{V6: six, Priority: mainPriority, Mask: markBit, Table: unix.RT_TABLE_MAIN})
 			for _, node := range slices.Sorted(maps.Keys(entries)) {
 				const mask = twinBit | markBit | math.MaxUint16
-				add(entries[node], out.bridge, entryTables+int(node), backPriority, entryMark(node), mask)
+				add(entries[node], out.vxlan, entryTables+int(node), backPriority, entryMark(node), mask)
 				if m.Twin {
 					via := overlay.TunnelPrefix(node, six).Addr()
-					add(via, out.twin, twinTables+int(node), backPriority, entryMark(node)|twinBit, mask)
+					add(via, out.twinVXLAN, twinTables+int(node), backPriority, entryMark(node)|twinBit, mask)
 				}
 			}
 		}

@@ -3,7 +3,9 @@ package kernel
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"net/netip"
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
@@ -82,4 +84,38 @@ func TestKernelRefusedTableTakesNoPortWithIt(t *testing.T) {
 		}
 		c.settled("after the refusal")
 	}
+}
+
+// A cluster grows beyond fewPeers and shrinks. Connections continue, and no mark reaches the host with a VXLAN packet.
+func TestKernelConformanceReturnPathFollowsTheSize(t *testing.T) {
+	t.Parallel()
+	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
+		c := newCluster(t, 2)
+		c.returnBy(ReturnByFaster)
+		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
+		far := c.nodes[1]
+		conn := keep(t, c.outside, ":0", "192.0.2.1:8080")
+		for _, peers := range []int{fewPeers, fewPeers + 1, 1} {
+			for i := 3; i <= fewPeers+2; i++ {
+				id, addr := swarmnet.NodeID(fmt.Sprint("node", i)), netip.AddrFrom4([4]byte{10, 255, 0, byte(i)})
+				if delete(c.set.Nodes, id); i <= peers+1 {
+					n := swarmnet.Node{ID: id, Index: uint16(i), Ingress: []netip.Prefix{netip.PrefixFrom(addr, 24)}}
+					c.set.Nodes[id] = n
+				}
+			}
+			c.apply()
+			c.settled(fmt.Sprint("with ", peers, " peers"))
+			far.host.With(func(conn *nl.Conn) error { // marked packets would go nowhere
+				nowhere := nl.Route{Dst: netip.MustParsePrefix("0.0.0.0/0"), Index: far.host.Link("lo").Index, Table: 9}
+				return errors.Join(conn.ReplaceRoute(nowhere),
+					conn.AddRule(nl.Rule{Priority: 9, Mark: markBit, Mask: markBit, Table: 9}))
+			})
+			stillAnswer(t, conn, keep(t, c.outside, ":0", "192.0.2.1:8080"))
+			byMAC := len(observe(t, far.fabric.Path(), nft.Bridge, tableName).Chains) > 0
+			if byMAC != (peers > fewPeers && probedReturnPath() == ReturnByMAC) {
+				t.Errorf("with %d peers, replies go by MAC: %v", peers, byMAC)
+			}
+		}
+	})
 }

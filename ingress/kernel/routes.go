@@ -83,9 +83,11 @@ func (k *MeshApplier) ensureRoutes(ctx context.Context, m ingress.Mesh) (changes
 	}
 	if m.VNI != 0 {
 		needed[overlay.BridgeName(m.VNI)] = &out.bridge
+		needed[overlay.VXLANName(m.VNI)] = &out.vxlan
 	}
 	if m.Twin {
 		needed[overlay.BridgeName(overlay.TwinVNI)] = &out.twin
+		needed[overlay.VXLANName(overlay.TwinVNI)] = &out.twinVXLAN
 	}
 	for name, index := range needed {
 		l, ok, err := c.Link(name)
@@ -96,6 +98,9 @@ func (k *MeshApplier) ensureRoutes(ctx context.Context, m ingress.Mesh) (changes
 			return 0, fmt.Errorf("the fabric has no device %s yet", name)
 		}
 		*index = l.Index
+		if index == &out.vxlan && l.VXLAN != nil {
+			out.port = l.VXLAN.Port
+		}
 	}
 	if plan.From(ctx).IsDry() {
 		return lookAtRoutes(c, cfg, m, out)

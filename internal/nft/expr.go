@@ -80,6 +80,9 @@ func ifindex(key expr.MetaKey, index int) Part {
 func OIFName(name string) Part { return oif(expr.CmpOpEq, ifname(name)) }
 func OIFNot(name string) Part  { return oif(expr.CmpOpNeq, ifname(name)) }
 
+// OIFPrefix is `oifname "PREFIX*"`.
+func OIFPrefix(prefix string) Part { return oif(expr.CmpOpEq, []byte(prefix)) }
+
 func oif(op expr.CmpOp, data []byte) Part {
 	return part(&expr.Meta{Key: expr.MetaKeyOIFNAME, Register: reg0}, compare(op, data))
 }

@@ -101,7 +101,8 @@ func hostTable(up Uplink, d overlay.Desired, sources ...netip.Prefix) nft.Table 
 //	forward: iifname @closed drop               internal networks have no way out, even by the MAC of the bridge
 //	         iif != uplink oif != uplink goto between
 //	         the MSS clamp                      only for handshakes, which are the only packets with a segment size
-//	between: ct mark and 0x10000 == 0x10000 accept         packets from the meshes of other nodes, and replies to them
+//	between: meta mark and 0x10000 == 0x10000 oifname "vx-*" meta mark set 0 accept  the outer packet would inherit it
+//	         ct mark and 0x10000 == 0x10000 accept         packets from the meshes of other nodes, and replies to them
 //	         iifname br-INGRESS ether saddr @nodes accept  the same, if the connection has no mark
 //	         oifname br-INGRESS ct direction reply accept
 //	         ct status dnat accept              sandboxes that connect to published ports
@@ -133,14 +134,15 @@ func fabricTable(d overlay.Desired, uplink int) nft.Table {
 			post.Rules = append(post.Rules, rule(nft.IIFName(br), nft.OIFName(UplinkName), nft.Accept()))
 		}
 		if n.VNI == overlay.TwinVNI { // the first network; replies must not take a route on the clear ingress network
-			between.Rules = append(between.Rules,
-				rule(nft.CTMarkHas(overlay.TwinMark), nft.CTReply(), nft.OIFNot(br), nft.Drop()))
+			between.Rules = append(between.Rules, rule(nft.CTMarkHas(overlay.TwinMark), nft.CTReply(),
+				nft.OIFNot(br), nft.OIFNot(overlay.VXLANName(n.VNI)), nft.Drop()))
 			continue
 		}
 		if !n.Ingress {
 			continue
 		}
 		between.Rules = append(between.Rules,
+			rule(nft.MarkIs(overlay.EntryMark, overlay.EntryMark), nft.OIFPrefix("vx-"), nft.ClearMark(), nft.Accept()),
 			rule(nft.CTMarkHas(overlay.EntryMark), nft.Accept()),
 			rule(nft.IIFName(br), nft.Ethernet(), nft.In(nodes.Name, nft.FieldMAC), nft.Accept()),
 			rule(nft.OIFName(br), nft.CTReply(), nft.Accept()))

@@ -30,6 +30,7 @@ func ensureSysctls(c *conns, d overlay.Desired) error {
 		{"net/ipv6/conf/default/accept_dad", "0"},
 		{"net/ipv6/conf/default/accept_ra", "0"},
 		{"net/ipv6/conf/default/addr_gen_mode", "1"}, // no link-local addresses on ports and bridges, and no packets for their management
+		{"net/ipv4/ip_early_demux", "0"},             // a router need not look for a socket for each packet
 		vxlanSourcePorts,
 		nl.KeepIdleTCP,
 		nl.LiberalTCP,
@@ -48,13 +49,13 @@ func ensureSysctls(c *conns, d overlay.Desired) error {
 	return err
 }
 
-// bridgeSysctls returns the settings of the networks' bridges. A new bridge needs them at once.
+// bridgeSysctls returns the settings of the networks' bridges. A new bridge needs them at once. Replies of published
+// ports take another way than the requests, and a client may have an address of the fabric. With both settings the
+// kernel also spares a route lookup for the source of each packet.
 func bridgeSysctls(d overlay.Desired) (out [][2]string) {
-	for _, n := range d.Networks { // replies of published ports take another way than the requests
-		out = append(out, [2]string{"net/ipv4/conf/" + overlay.BridgeName(n.VNI) + "/rp_filter", "0"})
-		if n.Ingress {
-			out = append(out, [2]string{"net/ipv4/conf/" + overlay.BridgeName(n.VNI) + "/accept_local", "1"})
-		}
+	for _, n := range d.Networks {
+		dir := "net/ipv4/conf/" + overlay.BridgeName(n.VNI)
+		out = append(out, [2]string{dir + "/rp_filter", "0"}, [2]string{dir + "/accept_local", "1"})
 	}
 	return out
 }
