@@ -29,6 +29,7 @@ var scenarios = []scenario{
 	{"sandboxes", "1,000 sandboxes on one node: started, removed, and what the daemon holds for each", manyOnOneNode},
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
+	{"swarm", "the CPU time of a published port against a model of Docker Swarm's path", againstSwarm},
 	{"writes", "small durable writes by the control API against those to etcd", smallWrites},
 	{"idle", "what a daemon takes while nothing happens", idleDaemons},
 	{"programming", "1,000 services of 10 tasks on one node, from nothing and a task's change at a time", programming},
@@ -41,6 +42,7 @@ var scenarios = []scenario{
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
 	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
+	"swarm",
 }
 
 func main() {

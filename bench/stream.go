@@ -40,6 +40,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"publish": publish,
 	"carry":   takePath,
 	"filter":  filterConnections,
+	"compare": compareWithSwarm,
 	"passes":  stayStill,
 
 	"tunnel":    handTunnel,
