@@ -147,7 +147,13 @@ func returnRoutes(cfg Config, m ingress.Mesh, out devices) (routes []nl.Route, r
 			all, placeholder = netip.PrefixFrom(netip.IPv6Unspecified(), 0), overlay.PlaceholderAddr6
 		}
 		add := func(via netip.Addr, dev, table, priority int, mark, mask uint32) {
-			routes = append(routes, nl.Route{Dst: all, Via: via, Index: dev, Table: table, Onlink: true})
+			r := nl.Route{Dst: all, Via: via, Index: dev, Table: table, Onlink: true}
+			// Linux 6.1 refuses onlink for an IPv6 gateway that the main table has on another device, the bridge.
+			if six && dev != out.uplink && via != placeholder {
+				r.Onlink = false
+				routes = append(routes, nl.Route{Dst: netip.PrefixFrom(via, via.BitLen()), Index: dev, Table: table})
+			}
+			routes = append(routes, r)
 			rules = append(rules, nl.Rule{V6: six, Priority: priority, Mark: mark, Mask: mask, Table: table})
 		}
 		for _, host := range cfg.HostAddrs {

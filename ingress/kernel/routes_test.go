@@ -22,8 +22,12 @@ func TestRoutesWithoutIPv6(t *testing.T) {
 			families int
 		}{{both, m, 2}, {four, without, 1}} {
 			routes, got := wantRoutes(c.cfg, c.mesh, devices{bridge: 7, uplink: 8})
-			if len(routes) != 3*c.families || len(got) != rules*c.families {
-				t.Errorf("%d families: %v %v, want %d routes and %d rules of each", c.families, routes, got, 3, rules)
+			want := 3 * c.families
+			if by == ReturnByRoute && c.families == 2 {
+				want++ // to the IPv6 gateway
+			}
+			if len(routes) != want || len(got) != rules*c.families {
+				t.Errorf("%d families: %v %v, want %d routes, and %d rules of each", c.families, routes, got, want, rules)
 			}
 		}
 		if len(m.Peers[0].Addrs) != 2 || len(both.HostAddrs) != 2 {
