@@ -122,6 +122,18 @@ func dataPathBugs() []Bug {
 		Test: Test{ingress, "Test"},
 		Why:  "Connections are led to tasks that drain or have not started.",
 	}, {
+		Name: "ingress-unreached-backends", File: "gossip/usable.go",
+		Old:  "		if !view.Reaches(set, ep) {",
+		New:  "		if false {",
+		Test: Test{"gossip", "TestUsable"},
+		Why:  "Connections hang on a node that the data path does not reach.",
+	}, {
+		Name: "ingress-lost-size-forgotten", File: "agent/reach.go",
+		Old:  "ok && l.size < largest {",
+		New:  "ok && l.size < 0 {",
+		Test: Test{"agent", "TestLostSizesAreFoundAndRepeated"},
+		Why:  "A path that loses some sizes is used again in the next round.",
+	}, {
 		Name: "ingress-cut-draining", File: "ingress/backend.go",
 		Old:  "			draining = append(draining, b)\n",
 		New:  "			gone = append(gone, b)\n",

@@ -663,7 +663,7 @@ const (
 	TaskState_TASK_STATE_FAILED TaskState = 9
 	// The node cannot run it.
 	TaskState_TASK_STATE_REJECTED TaskState = 10
-	// Its node is down or was removed.
+	// The managers have given it up, because its node is down or was removed.
 	TaskState_TASK_STATE_ORPHANED TaskState = 11
 )
 
