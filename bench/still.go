@@ -20,7 +20,7 @@ const (
 
 // nothingToDo measures the cost of a pass without changes, for published ports and for the virtual addresses of one
 // sandbox. It uses each balancer of the kernel, with many services and with few. The kernel sends events for changes
-// in nftables. IPVS is read every few seconds, in the fabric and in each sandbox.
+// in nftables. IPVS is read every few seconds, in the fabric and in each sandbox that it balances.
 func nothingToDo(ctx context.Context, _ *lab, out io.Writer) error {
 	kinds := []string{"nftables"}
 	if err := ipvs.Probe(ipvs.RoundRobin); err != nil {
