@@ -57,6 +57,30 @@ func kernelBugs() []Bug {
 		Test: Test{"firewall/kernel", "TestKernelRulesWithSets"},
 		Why:  "Beside firewalld, doctor takes the nodes' ports for open.",
 	}, {
+		Name: "path-masquerade-hides-clients", File: "ingress/kernel/clients.go",
+		Old:  "nft.KeepSaddr(v6)",
+		New:  "nft.Accept()",
+		Test: Test{"ingress/kernel", "TestKernelConformanceHostThatMasquerades"},
+		Why:  "On a host that masquerades everything, no client reaches a published port.",
+	}, {
+		Name: "path-client-passes-for-loopback", File: "ingress/kernel/clients.go",
+		Old:  "nft.SaddrIn(end), nft.GotoChain(loopback.Name)",
+		New:  "nft.SaddrIn(end), nft.Accept()",
+		Test: Test{"ingress/kernel", "TestKernelNoClientPassesForLoopback"},
+		Why:  "A policy for 127.0.0.1 admits everybody.",
+	}, {
+		Name: "path-source-port-stays-with-old-task", File: "ingress/kernel/mesh.go",
+		Old:  " || outgoing.staleInFabric(f)",
+		New:  "",
+		Test: Test{"ingress/kernel", "TestKernelConformanceSourcePortIsGivenUp"},
+		Why:  "A peer's requests to a published port go to a task that is gone.",
+	}, {
+		Name: "path-vxlan-from-every-port", File: "overlay/kernel/sysctl.go",
+		Old:  "		vxlanSourcePorts,\n",
+		New:  "",
+		Test: Test{"ingress/kernel", "TestKernelVXLANTakesFewConntrackEntries"},
+		Why:  "Each connection takes two conntrack entries on both hosts.",
+	}, {
 		Name: "refused-table-ends-all", File: "ingress/kernel/mesh.go",
 		Old:  "	changes, refused, err := k.ensureFabric(ctx, want)\n	if err != nil {",
 		New:  "	changes, refused, err := k.ensureFabric(ctx, want)\n	if refused != nil || err != nil {",
