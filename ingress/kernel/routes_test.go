@@ -27,7 +27,7 @@ func TestRoutesWithoutIPv6(t *testing.T) {
 				want++ // to the IPv6 gateway
 			}
 			if len(routes) != want || len(got) != rules*c.families {
-				t.Errorf("%d families: %v %v, want %d routes, and %d rules of each", c.families, routes, got, want, rules)
+				t.Errorf("%d families: %v %v, want %d routes and %d rules each", c.families, routes, got, want, rules)
 			}
 		}
 		if len(m.Peers[0].Addrs) != 2 || len(both.HostAddrs) != 2 {
