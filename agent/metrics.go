@@ -58,6 +58,7 @@ func (a *Agent) Collect(s *metrics.Scrape) {
 	s.Add(metrics.DNSQueries, float64(queries.Malformed), "malformed")
 	a.collectPasses(s)
 	a.collectSandboxes(s)
+	a.collectConntrack(s)
 	if err := a.collectDrops(s); err != nil { // a node without networks has no fabric
 		a.cfg.Logger.Debug("cannot count dropped packets", "err", err)
 	}
@@ -103,6 +104,21 @@ func (a *Agent) collectSandboxes(s *metrics.Scrape) {
 	}
 	for state := range swarmnet.SandboxExited + 1 {
 		s.Add(metrics.Sandboxes, count[state], state.String())
+	}
+}
+
+func (a *Agent) collectConntrack(s *metrics.Scrape) {
+	for _, ns := range [][2]string{{"host", ""}, {"fabric", a.cfg.fabricFile()}} {
+		c, err := nl.Open(ns[1])
+		if err != nil { // a node without networks has no fabric
+			continue
+		}
+		entries, limit := c.CountFlows()
+		c.Close()
+		s.Add(metrics.ConntrackEntries, float64(entries), ns[0])
+		if ns[1] == "" && limit > 0 {
+			s.Add(metrics.ConntrackLimit, float64(limit))
+		}
 	}
 }
 

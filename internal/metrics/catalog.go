@@ -23,6 +23,8 @@ const (
 	NodesUnreached
 	DNSQueries
 	PacketsDropped
+	ConntrackEntries
+	ConntrackLimit
 	CertificateExpiry
 	CertificateStart
 
@@ -99,6 +101,10 @@ var Catalog = [...]Description{
 		"DNS queries of sandboxes: local, forwarded, refused or malformed. Failed ones also count as forwarded."},
 	PacketsDropped: {"swarmnet_network_packets_dropped_total", "counter", "network direction",
 		"Packets dropped by a network's bridge and VXLAN device: receive or transmit."},
+	ConntrackEntries: {"swarmnet_conntrack_entries", "gauge", "namespace",
+		"Connections that the kernel tracks: host or fabric."},
+	ConntrackLimit: {"swarmnet_conntrack_entries_limit", "gauge", "",
+		"Most connections that each namespace can track. Further ones are dropped."},
 	CertificateExpiry: {"swarmnet_certificate_expiry_timestamp_seconds", "gauge", "which",
 		"End of the validity of a certificate: node or root."},
 	CertificateStart: {"swarmnet_certificate_start_timestamp_seconds", "gauge", "which",
