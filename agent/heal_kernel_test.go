@@ -100,6 +100,7 @@ func (w *ward) start(resync time.Duration) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	p.paths = wide{} // the second node exists only in the assignments
 	cfg.Dial = func(_ context.Context, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	}

@@ -28,6 +28,10 @@ func TestMain(m *testing.M) {
 	if len(os.Args) == 4 && os.Args[1] == meddleArg { // this process damages a node for a test
 		os.Exit(meddleMain(os.Args[2:]))
 	}
+	if len(os.Args) == 3 && os.Args[1] == readArg {
+		fmt.Println(readMain(os.Args[2]))
+		os.Exit(0)
+	}
 	if len(os.Args) > 3 && os.Args[1] == runAsArg {
 		fmt.Fprintln(os.Stderr, runWithout(os.Args[2:]))
 		os.Exit(1)

@@ -2,7 +2,10 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -167,10 +170,11 @@ func TestE2EConnectionsToDeadTasksAreReset(t *testing.T) {
 		$create --name kept -p 8081:80 --keep-addresses -- swarmnet whoami
 		swarmnet node update --availability active n2`)
 	c.box("box", "--network", "app")
-	const script = `exec 3<>/dev/tcp/%s; printf 'GET / HTTP/1.1\r\nHost: x\r\n\r\n' >&3; cat <&3 2>&1`
+	exe, err := os.Executable()
+	c.succeeds(err)
 	readers := map[string]*background{}
 	read := func(from, to string) {
-		argv := []string{"bash", "-c", fmt.Sprintf(script, to)}
+		argv := []string{exe, readArg, to}
 		node := from
 		if from == "box" {
 			node, argv = "n1", append([]string{"swarmnet", "exec", "box", "--"}, argv...)
@@ -181,13 +185,13 @@ func TestE2EConnectionsToDeadTasksAreReset(t *testing.T) {
 	}
 	for i, name := range []string{"db", "kept"} {
 		for _, host := range []string{name, "tasks." + name} {
-			for _, family := range []string{"ahostsv4", "ahostsv6"} {
-				read("box", strings.Fields(c.inside("box", "getent", family, host))[0]+"/80")
+			for _, family := range []string{"A", "AAAA"} {
+				read("box", net.JoinHostPort(c.resolve("box", host, "--type", family).Answers[0], "80"))
 			}
 		}
-		read(lab.Outside, fmt.Sprintf("%s/%d", lab.Addr("n1"), 8080+i))
-		read("n1", fmt.Sprintf("127.0.0.1/%d", 8080+i))
-		read("box", fmt.Sprintf("%s/%d", lab.Addr("n1"), 8080+i))
+		read(lab.Outside, fmt.Sprintf("%s:%d", lab.Addr("n1"), 8080+i))
+		read("n1", fmt.Sprintf("127.0.0.1:%d", 8080+i))
+		read("box", fmt.Sprintf("%s:%d", lab.Addr("n1"), 8080+i))
 	}
 	killed := time.Now()
 	c.succeeds(c.Kill("n3"))
@@ -195,6 +199,18 @@ func TestE2EConnectionsToDeadTasksAreReset(t *testing.T) {
 		labtest.Eventually(t, "a reset for "+name, func() error { return says(b, "reset by peer") })
 	}
 	t.Logf("all were reset after %v", time.Since(killed))
+}
+
+const readArg = "read-for-ever"
+
+// readMain sends one request and then only reads, without keepalives.
+func readMain(addr string) (err error) {
+	conn, err := (&net.Dialer{KeepAlive: -1}).Dial("tcp", addr)
+	if err == nil {
+		fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+		_, err = io.Copy(os.Stdout, conn)
+	}
+	return err
 }
 
 func says(b *background, text string) error {
