@@ -30,6 +30,8 @@ type Rule struct {
 	// Old is set if no first packet of a connection matches. Translated is set if only connections with a translated
 	// destination match.
 	Old, Translated bool
+	// Loopback is set if only packets from or to a loopback address match. None of them passes between hosts.
+	Loopback bool
 	// Partly is set if the rule has further conditions, so that a packet may or may not match.
 	Partly bool
 	Action Action
@@ -132,7 +134,7 @@ func (c Chain) walk(rules []Rule, p Packet, hope bool, depth int) outcome {
 // matches reports whether the rule may match the packet, and whether it surely does.
 func (r Rule) matches(p Packet) (may, sure bool) {
 	switch {
-	case r.Old || r.Translated && !p.Translated || !names(r.IIF, p.IIF) || !names(r.OIF, p.OIF):
+	case r.Old || r.Loopback || r.Translated && !p.Translated || !names(r.IIF, p.IIF) || !names(r.OIF, p.OIF):
 		return false, false
 	case r.Proto != 0 && p.Proto != 0 && r.Proto != p.Proto:
 		return false, false

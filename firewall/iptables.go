@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -73,6 +74,10 @@ func listedRule(words []string) (r Rule) {
 			r.IIF = wild
 		case "-o":
 			r.OIF = wild
+		case "-s", "-d":
+			p, err := netip.ParsePrefix(value)
+			r.Loopback = r.Loopback || err == nil && not == "" && p.Masked().Addr().IsLoopback()
+			r.Partly = true
 		case "-p":
 			r.Proto = protocols[value]
 			r.Partly = r.Partly || r.Proto == 0 || not != ""

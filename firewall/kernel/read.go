@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -225,6 +226,8 @@ const (
 	protocol
 	destPort
 	bothPorts // source and destination
+	address4  // source or destination, or its first octets
+	address6
 	ctState
 	ctStatus
 )
@@ -246,6 +249,10 @@ func load(e expr.Any) loaded {
 			return bothPorts
 		case e.Base == expr.PayloadBaseNetworkHeader && e.Offset == 9 && e.Len == 1:
 			return protocol
+		case e.Base == expr.PayloadBaseNetworkHeader && (e.Offset == 12 || e.Offset == 16) && e.Len <= 4:
+			return address4
+		case e.Base == expr.PayloadBaseNetworkHeader && (e.Offset == 8 || e.Offset == 24) && e.Len == 16:
+			return address6
 		}
 	}
 	return unknown
@@ -328,6 +335,10 @@ func condition(r *firewall.Rule, in loaded, mask uint32, e *expr.Cmp) bool {
 			port := binary.BigEndian.Uint16(e.Data[2:])
 			r.Ports = [2]uint16{port, port}
 		}
+	case address4:
+		r.Loopback = r.Loopback || e.Op == expr.CmpOpEq && bytes.HasPrefix(e.Data, []byte{127})
+	case address6:
+		r.Loopback = r.Loopback || e.Op == expr.CmpOpEq && bytes.Equal(e.Data, net.IPv6loopback)
 	case ctState:
 		one := e.Op == expr.CmpOpEq && len(e.Data) == 4 // a connection has exactly one state
 		if any && mask&stateNew == 0 || one && binary.NativeEndian.Uint32(e.Data)&^stateNew != 0 {
