@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/nl"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
@@ -92,15 +93,19 @@ func restoreSysctls(record string, done *Undone) error {
 	return nil
 }
 
-// newRoutedLink returns a bridge or tunnel that has appeared after s turned forwarding on, or "". Its owner, such as
-// Docker or a VPN, has found forwarding on, and would not turn it on again.
+// routedKinds are the kinds of links for which a host forwards: those of containers, pods, guests and tunnels.
+var routedKinds = strings.Fields(`bridge veth netkit tuntap openvswitch
+	wireguard ovpn xfrm vti vti6 ppp vxlan geneve ipip sit ip6tnl gre ip6gre`)
+
+// newRoutedLink returns a link of routedKinds that has appeared after s turned forwarding on, or "". Its owner, such as
+// Docker, Kubernetes or a VPN, has found forwarding on, and would not turn it on again.
 func newRoutedLink(s nl.SysctlChange, links []nl.Link) string {
 	if len(s.With) == 0 { // not about forwarding
 		return ""
 	}
 	for _, l := range links {
 		ofLink := func(with nl.SysctlChange) bool { return path.Base(path.Dir(with.Key)) == l.Name }
-		if slices.Contains([]string{"bridge", "tuntap", "wireguard"}, l.Kind) && !slices.ContainsFunc(s.With, ofLink) {
+		if slices.Contains(routedKinds, l.Kind) && !slices.ContainsFunc(s.With, ofLink) {
 			return l.Name
 		}
 	}

@@ -76,6 +76,20 @@ func TestE2EResetKeepsForwardingForANewBridge(t *testing.T) {
 	}
 }
 
+// The networks of Kubernetes route to each pod over a veth, without a bridge.
+func TestE2EResetKeepsForwardingForANewPod(t *testing.T) {
+	t.Parallel()
+	c := hosts(t, 1)
+	c.onHost("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
+	c.box("box")
+	c.onHost("n1", "ip link add pod0 type veth peer name pod1")
+	c.stopForReset("n1")
+	out := c.must("n1", "daemon", "reset")
+	if !strings.Contains(out, "ip_forward=1: pod") || c.onHost("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
+		t.Errorf("forwarding is not kept: %s", out)
+	}
+}
+
 func TestE2EResetProtectsTheQuorum(t *testing.T) {
 	t.Parallel()
 	c := up(t)
