@@ -3,8 +3,9 @@
 # It must pass its standard input on.
 
 # form NODE=ADDRESS… makes the nodes managers of one cluster, and publishes a service. It skips what is done already.
+# It fails unless the service answers at each address within SWARMNET_WAIT seconds.
 form() {
-  local first=${1%%=*} node state token
+  local first=${1%%=*} node state token url error deadline
   for node; do
     state=$(swarmnet_on "${node%%=*}" cluster info --format '{{.State}}')
     if [[ $state != inactive ]]; then
@@ -18,5 +19,17 @@ form() {
   done
   swarmnet_on "$first" service inspect web >/dev/null 2>&1 ||
     swarmnet_on "$first" service create --name web --replicas $# --publish 8080:80 -- swarmnet whoami
-  printf 'The service web answers at http://%s:8080\n' "${@#*=}"
+  deadline=$((SECONDS + ${SWARMNET_WAIT:-180}))
+  for node; do
+    url=http://${node#*=}:8080
+    # A node asks, because your machine may have no route to them.
+    until error=$(swarmnet_on "$first" probe get "$url" 2>&1); do
+      if ((SECONDS >= deadline)); then
+        echo "The service web does not answer at $url (${error##*$'\n'}): run swarmnet doctor on ${node%%=*}" >&2
+        return 1
+      fi
+      sleep 1
+    done
+    echo "The service web answers at $url"
+  done
 } </dev/null

@@ -4,6 +4,7 @@ kind: Namespace
 metadata:
   name: swarmnet
   labels: {pod-security.kubernetes.io/enforce: privileged}
+  annotations: {image: "swarmnet:kind"} # for remove.sh, which must work when the DaemonSet is gone
 ---
 apiVersion: apps/v1
 kind: DaemonSet

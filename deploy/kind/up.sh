@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Makes a Kind cluster, runs swarmnet on its nodes and publishes a service: up.sh package|daemonset
+# SWARMNET_KIND_IMAGE names the image of a new cluster's nodes.
 set -euo pipefail
 cd "$(dirname "$0")"
 . ../form.sh
@@ -14,7 +15,8 @@ arch=$(docker version --format '{{.Server.Arch}}')
 files=(../../dist/swarmnet_*_"$arch.$suffix")
 [[ -f ${files[0]} ]] || { echo "dist/ has no $suffix for $arch: run make release" >&2 && exit 1; }
 
-kind get clusters | grep -Fx "$cluster" >/dev/null || kind create cluster --name "$cluster" --config cluster.yaml
+kind get clusters | grep -Fx "$cluster" >/dev/null ||
+  kind create cluster --name "$cluster" --config cluster.yaml --image "${SWARMNET_KIND_IMAGE:-}"
 nodes=()
 for node in $(kind get nodes --name "$cluster" | sort); do
   nodes+=("$node=$(docker inspect --format '{{.NetworkSettings.Networks.kind.IPAddress}}' "$node")")
