@@ -29,7 +29,8 @@ test-deploy test-deploy-files:
 
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
-ONHOSTS = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 -timeout 40m ./e2e/hosts $(REPORT)
+HOSTSTEST = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 ./e2e/hosts
+ONHOSTS = $(HOSTSTEST) -timeout 40m $(REPORT)
 e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE))
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
@@ -49,3 +50,5 @@ $(MACHINE):
 	unshare --mount mmdebstrap --quiet --variant=apt --include=systemd-sysv,iproute2,kmod,nftables,sudo,rpm,containerd \
 	  bookworm $(HOSTS)/root.tmp </dev/null
 	mv $(HOSTS)/root.tmp $(HOSTS)/root
+
+include deploy/machines.mk

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/lab"
@@ -36,6 +37,8 @@ func (l labNodes) client(ctx context.Context, stdout io.Writer, args ...string) 
 	return err
 }
 
+func (l labNodes) clientAddr(string) (string, error) { return l.addr(lab.Outside), nil }
+
 func (l labNodes) halt(node string, cut bool) error {
 	if cut {
 		return l.Kill(node)
@@ -56,21 +59,32 @@ func (l labNodes) purge(node string) error {
 	return errors.Join(l.Stop(node, false), errorOf(l.run(node, "swarmnet daemon reset")))
 }
 
-// The script that forms the cluster for Vagrant and Kind works, and may be run again.
+// The script that forms the cluster for Vagrant and Kind works, and may be run again. It fails if the service
+// does not answer.
 func TestFormScript(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	args := []string{"-euc", `. ../../deploy/form.sh
 		swarmnet_on() { "$BIN" lab exec --name "$LAB" "$1" -- swarmnet "${@:2}"; }
-		form "$@"; form "$@"`, "form"}
+		form "$@"`, "form"}
 	for _, node := range three {
 		check(t, l.install(node))
 		args = append(args, node+"="+l.addr(node))
 	}
-	cmd := exec.CommandContext(t.Context(), "bash", args...)
-	cmd.Env = append(os.Environ(), "BIN="+binary, "LAB="+l.Name)
-	check(t, errorOf(output(cmd)))
+	form := func(env ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), "bash", args...)
+		cmd.Env = append(append(os.Environ(), "BIN="+binary, "LAB="+l.Name), env...)
+		return output(cmd)
+	}
+	check(t, errorOf(form()))
+	check(t, errorOf(form()))
 	s := site{l, l, t}
 	s.awaitManagers("n1", 3)
 	s.answers(3, three...)
+
+	s.must("n1", "swarmnet service scale web=0")
+	s.await("n1", "! swarmnet probe get "+s.url("n1"))
+	if out, err := form("SWARMNET_WAIT=0"); err == nil || !strings.HasPrefix(out, "The service web does not answer") {
+		t.Errorf("without a task, the script says %q (%v)", out, err)
+	}
 }

@@ -25,20 +25,27 @@ func TestLifeOfHosts(t *testing.T) {
 	before := map[string]string{}
 	for _, node := range three {
 		before[node] = s.state(node)
-		check(t, s.install(node))
 	}
-	for _, step := range []struct {
-		name string
-		run  func(site)
-	}{
+	check(t, onAll(s.install))
+	s.inTurn([]step{
 		{"four commands publish a service", site.fourCommands},
 		{"an upgrade fails no request", site.upgradeAll},
 		{"reboots in turn fail no request", site.rebootInTurn},
 		{"a node comes back after a reboot", func(s site) { s.offAndOn("n2", false, "n1", "n3") }},
 		{"a node comes back after a power cut", func(s site) { s.offAndOn("n1", true, "n2", "n3") }},
 		{"a purge keeps the quorum and leaves nothing", func(s site) { s.purgeAll(before) }},
-	} {
-		if !t.Run(step.name, func(t *testing.T) { step.run(site{s.provider, s.installer, t}) }) {
+	})
+}
+
+type step struct {
+	name string
+	run  func(site)
+}
+
+// inTurn runs each step as a subtest, until one fails.
+func (s site) inTurn(steps []step) {
+	for _, step := range steps {
+		if !s.t.Run(step.name, func(t *testing.T) { step.run(site{s.provider, s.installer, t}) }) {
 			return
 		}
 	}
@@ -66,6 +73,7 @@ func (s site) fourCommands() {
 		out := s.must(b.Nodes()[0], strings.NewReplacer(words...).Replace(b.Text))
 		if m := regexp.MustCompile(`echo (\S+) \| swarmnet cluster join`).FindStringSubmatch(out); m != nil {
 			token = m[1]
+			s.bePatient(b.Nodes()[0])
 		}
 	}
 	s.answers(3, three...)
@@ -76,6 +84,13 @@ func (s site) fourCommands() {
 	}
 	s.must("n1", "swarmnet node promote "+s.must("n2", "hostname")+" "+s.must("n3", "hostname"))
 	s.awaitManagers("n1", 3)
+}
+
+// bePatient gives the nodes of a slow machine more time before they count as down.
+func (s site) bePatient(manager string) {
+	if slow := labtest.Patience(time.Second); slow > time.Second {
+		s.must(manager, fmt.Sprint("swarmnet cluster update --node-down-after ", 4*time.Second+slow))
+	}
 }
 
 // awaitManagers waits until a node sees this number of working managers.
@@ -102,7 +117,8 @@ func (s site) undisturbed(node string, do func()) {
 
 // flood sends requests to some nodes while do runs. None may fail. do gets a function that waits for further requests.
 func (s site) flood(nodes []string, do func(moreRequests func())) {
-	args := []string{"probe", "flood", "--timeout", "20s", "--parallel", "10", "--rate", "100"}
+	args := []string{"probe", "flood", "--timeout", labtest.Patience(20 * time.Second).String(),
+		"--parallel", "10", "--rate", fmt.Sprint(labtest.Load(100))}
 	for _, node := range nodes {
 		args = append(args, s.url(node))
 	}
@@ -123,7 +139,8 @@ func (s site) flood(nodes []string, do func(moreRequests func())) {
 	moreRequests := func() {
 		was := latest.Load()
 		labtest.Eventually(s.t, "more requests", func() error {
-			if is := latest.Load(); min(is.New.Requests-was.New.Requests, is.Kept.Requests-was.Kept.Requests) < 50 {
+			is := latest.Load()
+			if min(is.New.Requests-was.New.Requests, is.Kept.Requests-was.Kept.Requests) < 50 {
 				return fmt.Errorf("%+v", is)
 			}
 			return nil

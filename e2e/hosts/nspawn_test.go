@@ -102,7 +102,7 @@ func (n *nspawn) bootKernel(node, kernel string) error {
 	n.on[node] = m
 	n.t.Cleanup(func() {
 		if n.t.Failed() && !m.off() {
-			journal, _ := n.run(node, "journalctl -n 40 -u 'swarmnet*' | cut -c -300") // it may not have booted
+			journal, _ := n.run(node, lastOfJournal) // it may not have booted
 			n.t.Logf("the journal of %s:\n%s", node, journal)
 		}
 		_ = m.process.Kill() // it may be off
@@ -168,6 +168,8 @@ func (n *nspawn) run(node, script string) (string, error) {
 func (n *nspawn) client(ctx context.Context, stdout io.Writer, args ...string) error {
 	return n.lan.Do(func() error { return localClient{}.client(ctx, stdout, args...) })
 }
+
+func (n *nspawn) clientAddr(string) (string, error) { return "192.0.2.254", nil }
 
 // newCgroup makes a cgroup (version 2) below the test's own. It is removed at the end of the test.
 func newCgroup(t *testing.T) *os.File {

@@ -6,13 +6,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
 	"github.com/swarmnet/swarmnet/lab/labtest"
@@ -25,6 +28,8 @@ type provider interface {
 	run(node, script string) (string, error)
 	// client runs swarmnet outside the machines, where it reaches them.
 	client(ctx context.Context, stdout io.Writer, args ...string) error
+	// clientAddr returns the address from which the client reaches a machine's address.
+	clientAddr(server string) (string, error)
 	addr(node string) string
 	// halt shuts a machine down, or cuts its power.
 	halt(node string, cut bool) error
@@ -115,6 +120,19 @@ func output(cmd *exec.Cmd) (string, error) {
 	return string(out), err
 }
 
+// onAll calls do for the three machines at once.
+func onAll(do func(node string) error) error {
+	errs := make([]error, len(three))
+	var wg sync.WaitGroup
+	for i, node := range three {
+		wg.Go(func() { errs[i] = do(node) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+const lastOfJournal = "journalctl -n 40 -u 'swarmnet*' | cut -c -300"
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -145,18 +163,25 @@ func (s site) awaitBoot(node string) {
 func (s site) url(node string) string { return "http://" + s.addr(node) + ":8080" }
 
 // answers waits until this number of tasks answers at the published port of each node, and no request fails.
+// Each task must see the client's own address.
 func (s site) answers(tasks int, nodes ...string) {
 	s.t.Helper()
 	for _, node := range nodes {
+		client, err := s.clientAddr(s.addr(node))
+		check(s.t, err)
 		labtest.Eventually(s.t, node+" to answer", func() error {
 			var out strings.Builder
-			check(s.t, s.client(s.t.Context(), &out, "probe", "ask", "--count", fmt.Sprint(2*tasks), s.url(node)))
+			check(s.t, s.client(s.t.Context(), &out, "probe", "ask", "--count", fmt.Sprint(2*tasks),
+				"--timeout", labtest.Patience(2*time.Second).String(), s.url(node)))
 			var replies []probe.Reply
 			check(s.t, json.Unmarshal([]byte(out.String()), &replies))
 			by := map[string]int{}
 			for _, r := range replies {
 				if by[r.Answer.Task]++; r.Err != "" {
 					return fmt.Errorf("%s: %s", r.URL, r.Err)
+				}
+				if !strings.HasPrefix(r.Answer.Client, client+":") {
+					s.t.Fatalf("%s: a task sees the client %s as %s", r.URL, client, r.Answer.Client)
 				}
 			}
 			if len(by) != tasks {

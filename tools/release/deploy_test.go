@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	"sigs.k8s.io/json"
 	kind "sigs.k8s.io/kind/pkg/apis/config/v1alpha4"
@@ -35,9 +36,11 @@ func TestKindManifests(t *testing.T) {
 		cluster   kind.Cluster
 		namespace core.Namespace
 		set       apps.DaemonSet
+		cleanup   batch.Job
 	)
 	decode(t, "cluster.yaml", &cluster)
 	decode(t, "daemonset.yaml", &namespace, &set)
+	decode(t, "cleanup.yaml", &cleanup)
 	if len(cluster.Nodes) != 3 {
 		t.Errorf("the cluster has %d nodes", len(cluster.Nodes))
 	}
@@ -46,7 +49,9 @@ func TestKindManifests(t *testing.T) {
 		t.Errorf("the DaemonSet has a wrong kind, namespace or selector: %+v", set)
 	}
 	// With --help, an unknown flag is still an error.
-	sh(t, "../..", `go run ./cmd/swarmnet "$@" --help`, set.Spec.Template.Spec.Containers[0].Args...)
+	for _, pod := range []core.PodTemplateSpec{set.Spec.Template, cleanup.Spec.Template} {
+		sh(t, "../..", `go run ./cmd/swarmnet "$@" --help`, pod.Spec.Containers[0].Args...)
+	}
 }
 
 func TestVagrantfile(t *testing.T) {
@@ -61,5 +66,6 @@ func TestVagrantfile(t *testing.T) {
 func TestShellScripts(t *testing.T) {
 	need(t, "shellcheck")
 	sh(t, "../../deploy", `shellcheck -x -P SCRIPTDIR form.sh kind/*.sh vagrant/*.sh
+		(cd ../e2e/hosts; shellcheck vagrant/*.sh kind/*.sh kind/etcd kind/stand-in kind/node/usr/local/bin/*)
 		for script in package/p*.sh; do cat package/common.sh $script | shellcheck -; done`)
 }
