@@ -71,13 +71,15 @@ func (h hostAddrs) outer() hostAddrs {
 	})
 }
 
-// ipv6Only reports whether the host has a default route only for IPv6. Without any, its addresses decide.
+// ipv6Only reports whether the host has IPv6 and no IPv4. If it has a default route, only that interface counts,
+// because bridges for guests have IPv4 on any host.
 func ipv6Only() bool {
-	if source, err := fabric.ChooseVTEP("", netip.Addr{}); err == nil {
-		return source.Is6()
-	}
 	all, _ := readHostAddrs() // without any, the answer is no
 	all = all.outer()
+	source, _ := fabric.ChooseVTEP("", netip.Addr{})
+	if held := all.where(func(a hostAddr) bool { return a.addr == source }); len(held) > 0 {
+		all = all.where(func(a hostAddr) bool { return a.link == held[0].link })
+	}
 	return len(all) > 0 && !slices.ContainsFunc(all, func(a hostAddr) bool { return a.addr.Is4() })
 }
 

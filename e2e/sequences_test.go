@@ -23,8 +23,9 @@ func TestE2ERandomCommands(t *testing.T) {
 	c.must("n1", "run", "-d", "--name", "first", "--", "sleep", "1000") // the state that the first sandbox creates on a node remains
 	c.must("n1", "rm", "-f", "first")
 	before := ""
-	labtest.Eventually(t, "the routes of networks without sandboxes to go", func() error {
-		if before = c.remains(); strings.Contains(before, " via ") {
+	labtest.Eventually(t, "the routes of networks without sandboxes, and the shim, to go", func() error {
+		const processes = "\n3\n" // the node's init, the daemon, and the shell that counts
+		if before = c.remains(); strings.Contains(before, " via ") || !strings.HasSuffix(before, processes) {
 			return fmt.Errorf("there is\n%s", before)
 		}
 		return nil
