@@ -22,6 +22,8 @@ outside() {
     cgroups+=("$target$own/e2e-kind-${work##*.}")
     mkdir "${cgroups[-1]}"
     [[ $options != *cpuset* ]] || cp "$target$own"/cpuset.{cpus,mems} "${cgroups[-1]}"
+    # On a busy machine, three nodes get the time of three processes.
+    [[ ! -f ${cgroups[-1]}/cpu.shares ]] || echo 3072 >"${cgroups[-1]}/cpu.shares"
   done < <(hierarchies)
   unshare --pid --kill-child --mount-proc --net --uts --ipc "$0" --inside "$work" "${cgroups[*]}" "$@"
 }
