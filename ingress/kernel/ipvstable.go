@@ -140,9 +140,10 @@ func restrictMarked(a, b markTableInput) (markTableInput, markTableInput) {
 //	set refused4 { type ipv4_addr }             virtual addresses that take no new connections
 //	marks (mangle output): ct status ! dnat meta mark set ip daddr map @others4
 //	                       ct status ! dnat meta l4proto tcp meta mark set ip daddr map @streams4
-//	local (route output): meta mark & 0xff000000 == 0x77000000 fib daddr type local meta mark set 0
+//	local (route output): meta mark & 0xff000000 == 0x77000000 fib daddr type local meta mark set 0 accept
+//	                      the rule of afterIPVSChain, for addresses whose tasks all drain: they have no mark
 //
-// The last rule is for a task that connects to its own service and is selected itself. IPVS changes the destination
+// The last chain is for a task that connects to its own service and is selected itself. IPVS changes the destination
 // address, but the route still leads to the network. The change of the mark makes the kernel look up the route again.
 //
 // If nftables has translated a connection before, because --balancer was different, the connection continues
@@ -152,9 +153,9 @@ func markTable(m markTableInput) nft.Table {
 	t := nft.Table{Family: nft.INet, Name: vipTable}
 	mark := nft.Chain{Name: "marks", Base: base("filter", unix.NF_INET_LOCAL_OUT, priorityMangle)}
 	out := nft.Chain{Name: "output", Base: base("nat", unix.NF_INET_LOCAL_OUT, priorityDstNAT)}
-	local := nft.Chain{Name: "local", Base: base("route", unix.NF_INET_LOCAL_OUT, priorityAfterIPVS), Rules: []nft.Rule{
-		nft.R(nft.INet, nft.MarkIs(markOurs, markMask), nft.DaddrLocal(), nft.ClearMark()),
-	}}
+	local := afterIPVSChain()
+	local.Rules = slices.Insert(local.Rules, 0,
+		nft.R(nft.INet, nft.MarkIs(markOurs, markMask), nft.DaddrLocal(), nft.ClearMark(), nft.Accept()))
 	refuse := nft.Chain{Name: "refuse", Base: base("filter", unix.NF_INET_LOCAL_OUT, priorityFilter)}
 	for _, v6 := range families {
 		s := suffix(v6)

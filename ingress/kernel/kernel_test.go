@@ -152,15 +152,19 @@ func TestKernelConformanceVIP(t *testing.T) {
 		if n := c.balance(0, "t1", caller); n != 0 {
 			t.Errorf("a second pass changed %d things", n)
 		}
-		// An established connection stays while the backends change.
-		conn, err := dial(caller, "tcp", ":0", "10.0.1.200:80")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		first, _, err := say(conn)
-		if err != nil {
-			t.Fatal(err)
+		// Established connections stay while the backends change, also that of the caller to itself.
+		held := map[string]net.Conn{}
+		for len(held) < len(sandboxes) && !t.Failed() {
+			conn, err := dial(caller, "tcp", ":0", "10.0.1.200:80")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			first, _, err := say(conn)
+			if err != nil {
+				t.Fatal(err)
+			}
+			held[first] = conn
 		}
 		for _, id := range []swarmnet.TaskID{"t1", "t2", "t3"} {
 			ep := c.set.Endpoints[swarmnet.EndpointID(id)]
@@ -170,8 +174,10 @@ func TestKernelConformanceVIP(t *testing.T) {
 		if n := c.balance(0, "t1", caller); n == 0 {
 			t.Error("draining all changed nothing")
 		}
-		if name, _, err := say(conn); err != nil || name != first {
-			t.Errorf("after draining %s answered instead of %s: %v", name, first, err)
+		for first, conn := range held {
+			if name, _, err := say(conn); err != nil || name != first {
+				t.Errorf("after draining %s answered instead of %s: %v", name, first, err)
+			}
 		}
 		refused(t, caller, "tcp", "10.0.1.200:80")
 	})
