@@ -14,8 +14,7 @@ import (
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
-// A task that ends closes its connections, but one whose node has died tells nobody. When the managers give it up, the
-// other nodes make its peers notice.
+// A task on a dead node cannot close its connections. When the managers give it up, the other nodes reset them.
 
 const (
 	// troubledFor is the time after a node's absence in which its tasks may turn out to have ended unseen.

@@ -18,9 +18,9 @@ import (
 	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
 )
 
-// Sessions and gossip have other ports than the data path, so they say nothing about it. Every node sends packets
-// through it to the others, whose kernels answer. A way that loses a packet of any size, in either direction, is
-// avoided.
+// Sessions and gossip have other ports than the data path, so they say nothing about it. So every node sends
+// packets through the data path, and the kernels of the other nodes answer. If packets of any size are lost in either
+// direction, the node avoids that way.
 
 const (
 	// reachEvery is the interval of the checks. A loss is certain after two more seconds.
@@ -172,7 +172,7 @@ func reachPeers(set swarmnet.AssignmentSet, encrypted bool) []pathmtu.Peer {
 	})
 }
 
-// fewOf returns the peers whose turn it is, and those that must be among them.
+// fewOf returns quietPeers of the peers, other ones in each round. It adds every peer for which must returns true.
 func fewOf(peers []pathmtu.Peer, round int, must func(swarmnet.NodeID) bool) (out []pathmtu.Peer) {
 	for i, p := range peers {
 		if (i+round*quietPeers)%len(peers) < quietPeers || must(p.Node) {

@@ -15,7 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/nl"
 )
 
-// A workload that administers its network may change what it was given: a default route through a VPN, say. The
+// A workload that administers its network may change it, for example to route through a VPN. The
 // kernel cannot tell such a change from damage, or from a step that is still to be done. So a file beside the
 // namespace records what the sandbox has got, and only changes of the desired state are applied.
 
