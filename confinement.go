@@ -112,10 +112,29 @@ const (
 // Mount is a file system that only one task sees.
 type Mount struct {
 	Type     MountType
-	Source   string // the path for MountBind, the name for MountVolume
+	Source   string // the path for MountBind, the name for MountVolume; a volume without one ends with its task
 	Target   string
 	ReadOnly bool
 	Tmpfs    TmpfsOptions // MountTmpfs only
+
+	// These are only for MountBind in a container.
+	Propagation  string `json:",omitzero"` // one of Propagations; empty: the first
+	CreateSource bool   `json:",omitzero"` // a missing source is created as a directory
+
+	// These are only for MountVolume.
+	NoCopy  bool           `json:",omitzero"`  // an empty volume is not filled with the image's files
+	Subpath string         `json:",omitzero"`  // the part of the volume that is mounted
+	Volume  *VolumeOptions `json:",omitempty"` // a node that lacks the volume creates it with these
+}
+
+// Propagations returns the possible values of Mount.Propagation, as in mount(8).
+func Propagations() []string { return strings.Fields("rprivate private rshared shared rslave slave") }
+
+// VolumeOptions are the settings of a volume. If it has a Device, that is mounted while containers use the volume.
+type VolumeOptions struct {
+	Labels map[string]string
+	// These are the options type, device and o of Docker's driver local.
+	Type, Device, Options string
 }
 
 // TmpfsOptions are the settings of a tmpfs.

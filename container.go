@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // PullPolicy says when a node asks a registry for an image.
@@ -30,6 +31,33 @@ type Container struct {
 	Args     []string
 	ReadOnly bool // the image's files cannot be changed
 	Init     bool // process 1 is swarmnet's, and reaps ended processes
+
+	Groups       []string   `json:",omitempty"` // further groups of the process, as NAME or GID
+	Devices      []Device   `json:",omitempty"`
+	ShmSizeBytes uint64     `json:",omitzero"` // of /dev/shm; 0: 64 MiB
+	Log          LogLimits  `json:",omitzero"`
+	Check        ImageCheck `json:",omitzero"`
+}
+
+// Device is a device of the node in a container.
+type Device struct {
+	Source, Target string
+	Access         string // some of the letters r, w and m
+}
+
+// LogLimits bound the output that a node keeps of a task. A field that is 0 has its default.
+type LogLimits struct {
+	MaxSizeBytes uint64 // of one file
+	MaxFiles     uint32
+}
+
+// ImageCheck has changes to the image's HEALTHCHECK, which applies if TaskSpec.Health is nil. A field that is 0 leaves
+// the image's value, or else Docker's default.
+type ImageCheck struct {
+	Off                        bool
+	Interval, Timeout          time.Duration
+	Retries                    uint32
+	StartPeriod, StartInterval time.Duration
 }
 
 // Image returns the image of a task, or "" if it has none.

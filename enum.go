@@ -32,7 +32,7 @@ var (
 	roleNames          = enum{"worker", "manager"}
 	availabilityNames  = enum{"active", "pause", "drain"}
 	nodeStateNames     = enum{"unknown", "ready", "disconnected", "down"}
-	serviceModeNames   = enum{"replicated", "global", "external"}
+	serviceModeNames   = enum{"replicated", "global", "external", "replicated-job", "global-job"}
 	endpointModeNames  = enum{"vip", "dnsrr"}
 	protocolNames      = enum{"tcp", "udp", "sctp"}
 	publishModeNames   = enum{"ingress", "host"}
@@ -47,6 +47,7 @@ var (
 	mountTypeNames     = enum{"tmpfs", "bind", "volume"}
 	pullPolicyNames    = enum{"missing", "always", "never"}
 	nodeLossNames      = enum{"", "replace", "wait", "fence"}
+	secretKindNames    = enum{"secret", "config", "login"}
 	stoppingNames      = enum{"", "daemon", "host"}
 	healthStateNames   = enum{"none", "starting", "healthy", "unhealthy"}
 )
@@ -70,6 +71,7 @@ func (v MountType) String() string        { return mountTypeNames.name(int(v)) }
 func (v PullPolicy) String() string       { return pullPolicyNames.name(int(v)) }
 func (v HealthState) String() string      { return healthStateNames.name(int(v)) }
 func (v NodeLossAction) String() string   { return nodeLossNames.name(int(v)) }
+func (v SecretKind) String() string       { return secretKindNames.name(int(v)) }
 func (v Stopping) String() string         { return stoppingNames.name(int(v)) }
 
 // ParseNodeLossAction accepts the names of all actions but NodeLossDefault.

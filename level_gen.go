@@ -42,16 +42,48 @@ func (t *Task) fieldLevel() (level uint32) {
 	if len(t.Spec.Mounts) > 0 {
 		level = max(level, 3)
 	}
+	for _, v := range t.Spec.Mounts {
+		if isSet(v.Propagation) {
+			level = max(level, 4)
+		}
+		if isSet(v.CreateSource) {
+			level = max(level, 4)
+		}
+		if isSet(v.NoCopy) {
+			level = max(level, 4)
+		}
+		if isSet(v.Subpath) {
+			level = max(level, 4)
+		}
+		if v.Volume != nil {
+			level = max(level, 4)
+		}
+	}
 	if isSet(t.Spec.OOMScoreAdj) {
 		level = max(level, 3)
 	}
 	if t.Spec.Container != nil {
 		level = max(level, 3)
+		if len(t.Spec.Container.Groups) > 0 {
+			level = max(level, 4)
+		}
+		if len(t.Spec.Container.Devices) > 0 {
+			level = max(level, 4)
+		}
+		if isSet(t.Spec.Container.ShmSizeBytes) {
+			level = max(level, 4)
+		}
 	}
 	if isSet(t.Spec.NodeLoss.Action) {
 		level = max(level, 4)
 	}
 	if isSet(t.Spec.NodeLoss.FenceAfter) {
+		level = max(level, 4)
+	}
+	if len(t.Spec.Secrets) > 0 {
+		level = max(level, 4)
+	}
+	if isSet(t.Spec.Templates) {
 		level = max(level, 4)
 	}
 	return level

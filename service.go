@@ -12,16 +12,21 @@ import (
 type ServiceMode uint8
 
 const (
-	Replicated ServiceMode = iota // a given number
-	Global                        // one on every node that meets the constraints
-	External                      // none: sandboxes that users run on the nodes join it
+	Replicated    ServiceMode = iota // a given number
+	Global                           // one on every node that meets the constraints
+	External                         // none: sandboxes that users run on the nodes join it
+	ReplicatedJob                    // a given number must succeed
+	GlobalJob                        // one must succeed on every node that meets the constraints
 )
 
 // HasSlots reports whether the service has Replicas slots, each with a task.
-func (m ServiceMode) HasSlots() bool { return m == Replicated }
+func (m ServiceMode) HasSlots() bool { return m == Replicated || m == ReplicatedJob }
 
 // PerNode reports whether the service has a task for each node that may run it.
-func (m ServiceMode) PerNode() bool { return m == Global }
+func (m ServiceMode) PerNode() bool { return m == Global || m == GlobalJob }
+
+// IsJob reports whether the service's tasks are meant to end.
+func (m ServiceMode) IsJob() bool { return m == ReplicatedJob || m == GlobalJob }
 
 // OwnsTasks reports whether the managers create the service's tasks. Otherwise sandboxes join it.
 func (m ServiceMode) OwnsTasks() bool { return m != External }
@@ -124,7 +129,7 @@ type ServiceSpec struct {
 	Name         string
 	Labels       map[string]string
 	Mode         ServiceMode
-	Replicas     uint32 // Replicated only
+	Replicas     uint32 // only if the mode HasSlots
 	Task         TaskSpec
 	Networks     []NetworkAttachment
 	EndpointMode EndpointMode
@@ -136,6 +141,8 @@ type ServiceSpec struct {
 	AllowFrom []string
 	// KeepAddresses gives each task the addresses of the task before it in its slot. It is only for Replicated.
 	KeepAddresses bool
+	// MaxConcurrent is the number of tasks of a ReplicatedJob that run at the same time. 0 means all.
+	MaxConcurrent uint32 `json:",omitzero"`
 }
 
 // DefaultServiceSpec returns the default settings of a service.
@@ -193,6 +200,7 @@ type ServiceStatus struct {
 	Updated   uint32 // running tasks that the current update does not replace any more
 	Nodes     uint32 // connected nodes
 	Answering uint32 // connected nodes that have applied names, virtual addresses and published ports
+	Completed uint32 `json:",omitzero"` // tasks of a job that have succeeded
 	// Problems are the reasons why the service has not converged. There is a maximum number of them.
 	Problems []ServiceProblem
 }

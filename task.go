@@ -68,6 +68,8 @@ type HealthCheck struct {
 	StartPeriod time.Duration
 	// ReportOnly means that an unhealthy process is not stopped, and that the checks go on. It is only for sandboxes.
 	ReportOnly bool
+	// StartInterval is the time between two checks in the start period. 0 means a time that grows from 0.1 s.
+	StartInterval time.Duration `json:",omitzero"`
 }
 
 // HealthState is the result of the health checks of a running process.
@@ -108,6 +110,8 @@ type Placement struct {
 	// Spread are keys such as "node.labels.zone". Tasks are spread evenly over the values of the first, and within each
 	// value over those of the next.
 	Spread []string
+	// Platforms are those of the image, as OS/ARCHITECTURE. If there are any, a node must have one of them.
+	Platforms []string `json:",omitempty"`
 }
 
 // NodeRestarted is the TaskStatus.Err of a task that has ended together with its host.
@@ -154,6 +158,8 @@ type Task struct {
 	Member ServiceID
 	// Displaced is set if a rebalance replaces the task, to get its successor onto another node.
 	Displaced bool
+	// ServiceLabels are those of the service at the task's creation, if Spec.Templates is set.
+	ServiceLabels map[string]string `json:",omitempty"`
 }
 
 // Standalone reports whether the task represents a sandbox that a user runs on its node, with endpoints on the

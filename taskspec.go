@@ -39,6 +39,9 @@ type TaskSpec struct {
 	// Container is nil if Command runs on the files of the node.
 	Container *Container
 	NodeLoss  NodeLossPolicy // only for tasks of services
+	Secrets   []SecretRef    `json:",omitempty"` // also configs; only for tasks of services
+	// Templates allows Docker's templates wherever a placeholder may stand. See UsesTemplates.
+	Templates bool `json:",omitzero"`
 }
 
 // Validate checks the spec without knowledge of other objects.

@@ -81,6 +81,8 @@ func (s *Server) keepNewer(next, current protoreflect.Message) {
 // identity has the fields by which an element of a list is recognized although a client has changed the others.
 var identity = map[protoreflect.FullName][]protoreflect.Name{
 	"swarmnet.v1.AddrPool":          {"base"},
+	"swarmnet.v1.Device":            {"target"},
+	"swarmnet.v1.SecretRef":         {"target", "env"},
 	"swarmnet.v1.HostEntry":         {"name", "addr"},
 	"swarmnet.v1.Mount":             {"target"},
 	"swarmnet.v1.NetworkAttachment": {"network"},

@@ -70,7 +70,24 @@ func mountTo(m swarmnet.Mount) *pb.Mount {
 	options := &pb.TmpfsOptions{SizeBytes: o.SizeBytes, Mode: o.Mode, Uid: o.UID, Gid: o.GID, Exec: o.Exec}
 	return &pb.Mount{
 		Type: enumTo[pb.MountType](m.Type), Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly,
-		Tmpfs: unlessZero(o, options),
+		Tmpfs: unlessZero(o, options), Propagation: m.Propagation, CreateSource: m.CreateSource, NoCopy: m.NoCopy,
+		Subpath: m.Subpath, Volume: VolumeOptionsToProto(m.Volume),
+	}
+}
+
+func VolumeOptionsToProto(o *swarmnet.VolumeOptions) *pb.VolumeOptions {
+	if o == nil {
+		return nil
+	}
+	return &pb.VolumeOptions{Labels: labels(o.Labels), Type: o.Type, Device: o.Device, Options: o.Options}
+}
+
+func VolumeOptionsFromProto(m *pb.VolumeOptions) *swarmnet.VolumeOptions {
+	if m == nil {
+		return nil
+	}
+	return &swarmnet.VolumeOptions{
+		Labels: labels(m.GetLabels()), Type: m.GetType(), Device: m.GetDevice(), Options: m.GetOptions(),
 	}
 }
 
@@ -82,6 +99,8 @@ func (d *decoder) mount(m *pb.Mount) swarmnet.Mount {
 		Tmpfs: swarmnet.TmpfsOptions{
 			SizeBytes: o.GetSizeBytes(), Mode: o.GetMode(), UID: o.GetUid(), GID: o.GetGid(), Exec: o.GetExec(),
 		},
+		Propagation: m.GetPropagation(), CreateSource: m.GetCreateSource(), NoCopy: m.GetNoCopy(),
+		Subpath: m.GetSubpath(), Volume: VolumeOptionsFromProto(m.GetVolume()),
 	}
 }
 

@@ -11,7 +11,28 @@ func containerTo(c *swarmnet.Container) *pb.Container {
 	}
 	return &pb.Container{
 		Image: c.Image, Pull: enumTo[pb.PullPolicy](c.Pull), Entrypoint: words(c.Entrypoint), Args: words(c.Args),
-		ReadOnly: c.ReadOnly, Init: c.Init,
+		ReadOnly: c.ReadOnly, Init: c.Init, Groups: words(c.Groups), ShmSizeBytes: c.ShmSizeBytes,
+		Devices: each(c.Devices, func(d swarmnet.Device) *pb.Device {
+			return &pb.Device{Source: d.Source, Target: d.Target, Access: d.Access}
+		}),
+		Log:   unlessZero(c.Log, &pb.LogLimits{MaxSizeBytes: c.Log.MaxSizeBytes, MaxFiles: c.Log.MaxFiles}),
+		Check: imageCheckTo(c.Check),
+	}
+}
+
+func imageCheckTo(c swarmnet.ImageCheck) *pb.ImageCheck {
+	return unlessZero(c, &pb.ImageCheck{
+		Off: c.Off, Interval: durationTo(c.Interval), Timeout: durationTo(c.Timeout), Retries: c.Retries,
+		StartPeriod: durationTo(c.StartPeriod), StartInterval: durationTo(c.StartInterval),
+	})
+}
+
+func (d *decoder) imageCheck(m *pb.ImageCheck) swarmnet.ImageCheck {
+	return swarmnet.ImageCheck{
+		Off: m.GetOff(), Interval: d.duration("check.interval", m.GetInterval()),
+		Timeout: d.duration("check.timeout", m.GetTimeout()), Retries: m.GetRetries(),
+		StartPeriod:   d.duration("check.start_period", m.GetStartPeriod()),
+		StartInterval: d.duration("check.start_interval", m.GetStartInterval()),
 	}
 }
 
@@ -32,5 +53,10 @@ func (d *decoder) container(m *pb.Container) *swarmnet.Container {
 	return &swarmnet.Container{
 		Image: m.GetImage(), Pull: d.pullPolicy(m.GetPull()), Entrypoint: words(m.GetEntrypoint()),
 		Args: words(m.GetArgs()), ReadOnly: m.GetReadOnly(), Init: m.GetInit(),
+		Groups: words(m.GetGroups()), ShmSizeBytes: m.GetShmSizeBytes(), Check: d.imageCheck(m.GetCheck()),
+		Devices: each(m.GetDevices(), func(d *pb.Device) swarmnet.Device {
+			return swarmnet.Device{Source: d.GetSource(), Target: d.GetTarget(), Access: d.GetAccess()}
+		}),
+		Log: swarmnet.LogLimits{MaxSizeBytes: m.GetLog().GetMaxSizeBytes(), MaxFiles: m.GetLog().GetMaxFiles()},
 	}
 }

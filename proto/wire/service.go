@@ -49,7 +49,7 @@ func ServiceSpecToProto(s swarmnet.ServiceSpec) *pb.ServiceSpec {
 		Task: TaskSpecToProto(s.Task), Networks: each(s.Networks, attachmentTo),
 		EndpointMode: enumTo[pb.EndpointMode](s.EndpointMode), Ports: each(s.Ports, portTo),
 		Update: updateConfigTo(s.Update), Rollback: updateConfigTo(s.Rollback), AllowFrom: slices.Clone(s.AllowFrom),
-		KeepAddresses: s.KeepAddresses,
+		KeepAddresses: s.KeepAddresses, MaxConcurrent: s.MaxConcurrent,
 	}
 	m.Task.Restart.Delay = durationpb.New(s.Task.Restart.Delay)
 	return m
@@ -61,13 +61,14 @@ func ServiceSpecFromProto(m *pb.ServiceSpec) (swarmnet.ServiceSpec, error) {
 
 func (d *decoder) serviceSpec(m *pb.ServiceSpec) swarmnet.ServiceSpec {
 	return swarmnet.ServiceSpec{
-		Name: m.GetName(), Labels: labels(m.GetLabels()), Mode: enumFrom(d, "service mode", m.GetMode(), swarmnet.External),
+		Name: m.GetName(), Labels: labels(m.GetLabels()), Mode: enumFrom(d, "service mode", m.GetMode(), swarmnet.GlobalJob),
 		Replicas: m.GetReplicas(), Task: d.taskSpec(m.GetTask()),
 		Networks:     decodeEach(d, m.GetNetworks(), (*decoder).attachment),
 		EndpointMode: enumFrom(d, "endpoint mode", m.GetEndpointMode(), swarmnet.EndpointDNSRR),
 		Ports:        decodeEach(d, m.GetPorts(), (*decoder).portSpec),
 		Update:       d.updateConfig(m.GetUpdate()), Rollback: d.updateConfig(m.GetRollback()),
 		AllowFrom: append([]string(nil), m.GetAllowFrom()...), KeepAddresses: m.GetKeepAddresses(),
+		MaxConcurrent: m.GetMaxConcurrent(),
 	}
 }
 
@@ -93,6 +94,7 @@ func ServiceToProto(s swarmnet.Service) *pb.Service {
 func ServiceStatusToProto(s swarmnet.ServiceStatus) *pb.ServiceStatus {
 	return &pb.ServiceStatus{
 		Converged: s.Converged, Running: s.Running, Desired: s.Desired, Updated: s.Updated, Nodes: s.Nodes, Answering: s.Answering,
+		Completed: s.Completed,
 		Problems: each(s.Problems, func(p swarmnet.ServiceProblem) *pb.ServiceProblem {
 			m := &pb.ServiceProblem{Reason: text(p.Reason), Failed: p.Failed, Task: string(p.Task), TaskName: p.TaskName, Node: string(p.Node), NodeName: p.NodeName}
 			if p.Task != "" {
@@ -108,6 +110,7 @@ func ServiceStatusFromProto(m *pb.ServiceStatus) (swarmnet.ServiceStatus, error)
 	return decode(func(d *decoder, m *pb.ServiceStatus) swarmnet.ServiceStatus {
 		return swarmnet.ServiceStatus{
 			Converged: m.GetConverged(), Running: m.GetRunning(), Desired: m.GetDesired(), Updated: m.GetUpdated(), Nodes: m.GetNodes(), Answering: m.GetAnswering(),
+			Completed: m.GetCompleted(),
 			Problems: each(m.GetProblems(), func(p *pb.ServiceProblem) swarmnet.ServiceProblem {
 				return swarmnet.ServiceProblem{
 					Reason: p.GetReason(), Failed: p.GetFailed(), Task: swarmnet.TaskID(p.GetTask()), TaskName: p.GetTaskName(),

@@ -31,18 +31,18 @@ func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
 		},
 		Placement: &pb.Placement{
 			Constraints: words(s.Placement.Constraints), MaxPerNode: s.Placement.MaxPerNode,
-			Spread: words(s.Placement.Spread),
+			Spread: words(s.Placement.Spread), Platforms: words(s.Placement.Platforms),
 		},
 		StopSignal: s.StopSignal, StopGracePeriod: durationTo(s.StopGracePeriod), ForceUpdate: s.ForceUpdate,
 		User: text(s.User), Stdin: s.Stdin, Tty: s.TTY, Container: containerTo(s.Container),
-		NodeLoss: nodeLossTo(s.NodeLoss),
+		NodeLoss: nodeLossTo(s.NodeLoss), Secrets: each(s.Secrets, secretRefTo), Templates: s.Templates,
 	}
 	confinementTo(m, s)
 	if h := s.Health; h != nil {
 		m.Health = &pb.HealthCheck{
 			Command: words(h.Command), TcpPort: uint32(h.TCPPort), Interval: durationTo(h.Interval),
 			Timeout: durationTo(h.Timeout), Retries: h.Retries, StartPeriod: durationTo(h.StartPeriod),
-			ReportOnly: h.ReportOnly, HttpPath: h.HTTPPath,
+			ReportOnly: h.ReportOnly, HttpPath: h.HTTPPath, StartInterval: durationTo(h.StartInterval),
 		}
 	}
 	return m
@@ -73,11 +73,12 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 		},
 		Placement: swarmnet.Placement{
 			Constraints: words(m.GetPlacement().GetConstraints()), MaxPerNode: m.GetPlacement().GetMaxPerNode(),
-			Spread: words(m.GetPlacement().GetSpread()),
+			Spread: words(m.GetPlacement().GetSpread()), Platforms: words(m.GetPlacement().GetPlatforms()),
 		},
 		StopSignal: m.GetStopSignal(), StopGracePeriod: d.duration("stop_grace_period", m.GetStopGracePeriod()), ForceUpdate: m.GetForceUpdate(),
 		User: m.GetUser(), Stdin: m.GetStdin(), TTY: m.GetTty(), Container: d.container(m.GetContainer()),
-		NodeLoss: d.nodeLoss(m.GetNodeLoss()),
+		NodeLoss: d.nodeLoss(m.GetNodeLoss()), Secrets: decodeEach(d, m.GetSecrets(), (*decoder).secretRef),
+		Templates: m.GetTemplates(),
 	}
 	d.confinement(&s, m)
 	if h := m.GetHealth(); h != nil {
@@ -86,6 +87,7 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 			Interval: d.duration("health.interval", h.GetInterval()), Timeout: d.duration("health.timeout", h.GetTimeout()),
 			Retries: h.GetRetries(), StartPeriod: d.duration("health.start_period", h.GetStartPeriod()),
 			ReportOnly: h.GetReportOnly(), HTTPPath: h.GetHttpPath(),
+			StartInterval: d.duration("health.start_interval", h.GetStartInterval()),
 		}
 	}
 	return s
@@ -117,7 +119,8 @@ func TaskToProto(t swarmnet.Task) *pb.Task {
 		Networks: each(t.Networks, attachmentTo), Connected: each(t.Connected, attachmentTo), Ports: each(t.Ports, portTo),
 		Desired: enumTo[pb.DesiredState](t.Desired), Status: TaskStatusToProto(t.Status), NotBefore: timeTo(t.NotBefore),
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
-		Displaced: t.Displaced,
+		Displaced:     t.Displaced,
+		ServiceLabels: labels(t.ServiceLabels),
 	}
 }
 
@@ -131,6 +134,7 @@ func (d *decoder) task(m *pb.Task) swarmnet.Task {
 		Networks: decodeEach(d, m.GetNetworks(), (*decoder).attachment), Connected: decodeEach(d, m.GetConnected(), (*decoder).attachment),
 		Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec), Desired: d.desired(m.GetDesired()), Status: d.taskStatus(m.GetStatus()), NotBefore: d.time("task.not_before", m.GetNotBefore()),
 		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: swarmnet.ServiceID(m.GetMember()),
-		Displaced: m.GetDisplaced(),
+		Displaced:     m.GetDisplaced(),
+		ServiceLabels: labels(m.GetServiceLabels()),
 	}
 }

@@ -41,7 +41,7 @@ func newDraft(s *swarmnet.ServiceSpec) *draft {
 
 // finish checks the flags against each other, and completes the spec.
 func (d *draft) finish(f *Flags) error {
-	if f.Changed("replicas") && d.spec.Mode == swarmnet.Global {
+	if f.Changed("replicas") && d.spec.Mode.PerNode() {
 		return errors.New("--replicas goes with a replicated service: a global one has a task on every node")
 	}
 	if loss := &d.spec.Task.NodeLoss; f.Changed("on-node-loss") && !f.Changed("fence-after") {

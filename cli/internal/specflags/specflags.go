@@ -217,7 +217,7 @@ func (f *Flags) ServiceSpec(command []string) (swarmnet.ServiceSpec, error) {
 		s = swarmnet.ServiceSpec{}
 	}
 	err := f.Apply(&s, command)
-	if s.Mode != swarmnet.Replicated {
+	if !s.Mode.HasSlots() {
 		s.Replicas = 0
 	}
 	return s, err

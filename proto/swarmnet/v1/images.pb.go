@@ -119,7 +119,9 @@ type ImageRequest struct {
 	// Name, as in Container.
 	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
 	// When to ask the registry.
-	Pull          PullPolicy `protobuf:"varint,2,opt,name=pull,proto3,enum=swarmnet.v1.PullPolicy" json:"pull,omitempty"`
+	Pull PullPolicy `protobuf:"varint,2,opt,name=pull,proto3,enum=swarmnet.v1.PullPolicy" json:"pull,omitempty"`
+	// Login for the registry. Absent: the node's own.
+	Login         *RegistryLogin `protobuf:"bytes,3,opt,name=login,proto3" json:"login,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -168,20 +170,102 @@ func (x *ImageRequest) GetPull() PullPolicy {
 	return PullPolicy_PULL_POLICY_UNSPECIFIED
 }
 
+func (x *ImageRequest) GetLogin() *RegistryLogin {
+	if x != nil {
+		return x.Login
+	}
+	return nil
+}
+
+// RegistryLogin has a user's credentials for one registry.
+type RegistryLogin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// HOST or HOST:PORT, as in the names of images.
+	Registry string `protobuf:"bytes,1,opt,name=registry,proto3" json:"registry,omitempty"`
+	// Name of the user.
+	Username string `protobuf:"bytes,2,opt,name=username,proto3" json:"username,omitempty"`
+	// Password or access token.
+	Password string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
+	// OAuth token in place of name and password.
+	IdentityToken string `protobuf:"bytes,4,opt,name=identity_token,json=identityToken,proto3" json:"identity_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistryLogin) Reset() {
+	*x = RegistryLogin{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistryLogin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistryLogin) ProtoMessage() {}
+
+func (x *RegistryLogin) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistryLogin.ProtoReflect.Descriptor instead.
+func (*RegistryLogin) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RegistryLogin) GetRegistry() string {
+	if x != nil {
+		return x.Registry
+	}
+	return ""
+}
+
+func (x *RegistryLogin) GetUsername() string {
+	if x != nil {
+		return x.Username
+	}
+	return ""
+}
+
+func (x *RegistryLogin) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
+func (x *RegistryLogin) GetIdentityToken() string {
+	if x != nil {
+		return x.IdentityToken
+	}
+	return ""
+}
+
 // ResolveImageResponse has the digest for a tag.
 type ResolveImageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Digest. Empty: the node lacks the image, and may not ask the registry.
 	Digest string `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
 	// Reason why the digest is missing or may be old.
-	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Platforms of the image, as OS/ARCHITECTURE. Empty: they are not known.
+	Platforms     []string `protobuf:"bytes,3,rep,name=platforms,proto3" json:"platforms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResolveImageResponse) Reset() {
 	*x = ResolveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -193,7 +277,7 @@ func (x *ResolveImageResponse) String() string {
 func (*ResolveImageResponse) ProtoMessage() {}
 
 func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -206,7 +290,7 @@ func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveImageResponse.ProtoReflect.Descriptor instead.
 func (*ResolveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ResolveImageResponse) GetDigest() string {
@@ -221,6 +305,13 @@ func (x *ResolveImageResponse) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *ResolveImageResponse) GetPlatforms() []string {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
 }
 
 // PullProgress is the state of a pull.
@@ -238,7 +329,7 @@ type PullProgress struct {
 
 func (x *PullProgress) Reset() {
 	*x = PullProgress{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +341,7 @@ func (x *PullProgress) String() string {
 func (*PullProgress) ProtoMessage() {}
 
 func (x *PullProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +354,7 @@ func (x *PullProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullProgress.ProtoReflect.Descriptor instead.
 func (*PullProgress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PullProgress) GetDone() int64 {
@@ -298,7 +389,7 @@ type LoadImagesRequest struct {
 
 func (x *LoadImagesRequest) Reset() {
 	*x = LoadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +401,7 @@ func (x *LoadImagesRequest) String() string {
 func (*LoadImagesRequest) ProtoMessage() {}
 
 func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +414,7 @@ func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadImagesRequest.ProtoReflect.Descriptor instead.
 func (*LoadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LoadImagesRequest) GetData() []byte {
@@ -342,7 +433,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +445,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +458,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
 }
 
 // ImageList has images.
@@ -381,7 +472,7 @@ type ImageList struct {
 
 func (x *ImageList) Reset() {
 	*x = ImageList{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +484,7 @@ func (x *ImageList) String() string {
 func (*ImageList) ProtoMessage() {}
 
 func (x *ImageList) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +497,7 @@ func (x *ImageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageList.ProtoReflect.Descriptor instead.
 func (*ImageList) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ImageList) GetImages() []*Image {
@@ -429,7 +520,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +532,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +545,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RemoveImageRequest) GetRef() string {
@@ -480,7 +571,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +583,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +596,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
 }
 
 // Volume is a named directory of a node for containers.
@@ -523,7 +614,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +626,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +639,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Volume) GetName() string {
@@ -581,7 +672,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +684,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +697,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
 }
 
 // ListVolumesResponse has volumes.
@@ -620,7 +711,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +723,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +736,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -664,7 +755,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +767,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +780,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
@@ -705,13 +796,20 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x124\n" +
 	"\acreated\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12#\n" +
-	"\rexposed_ports\x18\x06 \x03(\tR\fexposedPorts\"Q\n" +
+	"\rexposed_ports\x18\x06 \x03(\tR\fexposedPorts\"\x83\x01\n" +
 	"\fImageRequest\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
-	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\"H\n" +
+	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x120\n" +
+	"\x05login\x18\x03 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\x96\x01\n" +
+	"\rRegistryLogin\x12\x1a\n" +
+	"\bregistry\x18\x01 \x01(\tR\bregistry\x12\x1a\n" +
+	"\busername\x18\x02 \x01(\tR\busername\x12 \n" +
+	"\bpassword\x18\x03 \x01(\tB\x04ص\x18\x01R\bpassword\x12+\n" +
+	"\x0eidentity_token\x18\x04 \x01(\tB\x04ص\x18\x01R\ridentityToken\"f\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"b\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\x12\x1c\n" +
+	"\tplatforms\x18\x03 \x03(\tR\tplatforms\"b\n" +
 	"\fPullProgress\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\x03R\x04done\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x03R\x05total\x12(\n" +
@@ -756,50 +854,52 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*Image)(nil),                 // 0: swarmnet.v1.Image
 	(*ImageRequest)(nil),          // 1: swarmnet.v1.ImageRequest
-	(*ResolveImageResponse)(nil),  // 2: swarmnet.v1.ResolveImageResponse
-	(*PullProgress)(nil),          // 3: swarmnet.v1.PullProgress
-	(*LoadImagesRequest)(nil),     // 4: swarmnet.v1.LoadImagesRequest
-	(*ListImagesRequest)(nil),     // 5: swarmnet.v1.ListImagesRequest
-	(*ImageList)(nil),             // 6: swarmnet.v1.ImageList
-	(*RemoveImageRequest)(nil),    // 7: swarmnet.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 8: swarmnet.v1.RemoveImageResponse
-	(*Volume)(nil),                // 9: swarmnet.v1.Volume
-	(*ListVolumesRequest)(nil),    // 10: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 11: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 12: swarmnet.v1.RemoveVolumeResponse
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
-	(PullPolicy)(0),               // 14: swarmnet.v1.PullPolicy
-	(*ObjectRef)(nil),             // 15: swarmnet.v1.ObjectRef
+	(*RegistryLogin)(nil),         // 2: swarmnet.v1.RegistryLogin
+	(*ResolveImageResponse)(nil),  // 3: swarmnet.v1.ResolveImageResponse
+	(*PullProgress)(nil),          // 4: swarmnet.v1.PullProgress
+	(*LoadImagesRequest)(nil),     // 5: swarmnet.v1.LoadImagesRequest
+	(*ListImagesRequest)(nil),     // 6: swarmnet.v1.ListImagesRequest
+	(*ImageList)(nil),             // 7: swarmnet.v1.ImageList
+	(*RemoveImageRequest)(nil),    // 8: swarmnet.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 9: swarmnet.v1.RemoveImageResponse
+	(*Volume)(nil),                // 10: swarmnet.v1.Volume
+	(*ListVolumesRequest)(nil),    // 11: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 12: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 13: swarmnet.v1.RemoveVolumeResponse
+	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
+	(PullPolicy)(0),               // 15: swarmnet.v1.PullPolicy
+	(*ObjectRef)(nil),             // 16: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	13, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
-	14, // 1: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	0,  // 2: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
-	0,  // 3: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	9,  // 4: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	1,  // 5: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	1,  // 6: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	4,  // 7: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	5,  // 8: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	7,  // 9: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	10, // 10: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	15, // 11: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	2,  // 12: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	3,  // 13: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	6,  // 14: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	6,  // 15: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	8,  // 16: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	11, // 17: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	12, // 18: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	12, // [12:19] is the sub-list for method output_type
-	5,  // [5:12] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	14, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	15, // 1: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	2,  // 2: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	0,  // 3: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
+	0,  // 4: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
+	10, // 5: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	1,  // 6: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	1,  // 7: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	5,  // 8: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	6,  // 9: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	8,  // 10: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	11, // 11: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	16, // 12: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	3,  // 13: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	4,  // 14: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	7,  // 15: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	7,  // 16: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	9,  // 17: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	12, // 18: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	13, // 19: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	13, // [13:20] is the sub-list for method output_type
+	6,  // [6:13] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -816,7 +916,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

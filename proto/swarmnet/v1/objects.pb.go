@@ -255,6 +255,10 @@ const (
 	ServiceMode_SERVICE_MODE_GLOBAL ServiceMode = 2
 	// No tasks. Sandboxes that users run on the nodes join the service.
 	ServiceMode_SERVICE_MODE_EXTERNAL ServiceMode = 3
+	// A job: as many tasks as ServiceSpec.replicas must end with status 0.
+	ServiceMode_SERVICE_MODE_REPLICATED_JOB ServiceMode = 4
+	// A job: one task must end with status 0 on each node that meets the constraints.
+	ServiceMode_SERVICE_MODE_GLOBAL_JOB ServiceMode = 5
 )
 
 // Enum value maps for ServiceMode.
@@ -264,12 +268,16 @@ var (
 		1: "SERVICE_MODE_REPLICATED",
 		2: "SERVICE_MODE_GLOBAL",
 		3: "SERVICE_MODE_EXTERNAL",
+		4: "SERVICE_MODE_REPLICATED_JOB",
+		5: "SERVICE_MODE_GLOBAL_JOB",
 	}
 	ServiceMode_value = map[string]int32{
-		"SERVICE_MODE_UNSPECIFIED": 0,
-		"SERVICE_MODE_REPLICATED":  1,
-		"SERVICE_MODE_GLOBAL":      2,
-		"SERVICE_MODE_EXTERNAL":    3,
+		"SERVICE_MODE_UNSPECIFIED":    0,
+		"SERVICE_MODE_REPLICATED":     1,
+		"SERVICE_MODE_GLOBAL":         2,
+		"SERVICE_MODE_EXTERNAL":       3,
+		"SERVICE_MODE_REPLICATED_JOB": 4,
+		"SERVICE_MODE_GLOBAL_JOB":     5,
 	}
 )
 
@@ -960,6 +968,63 @@ func (PullPolicy) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
+// Kind of content that the managers keep for tasks. Each kind has names of its own.
+type SecretKind int32
+
+const (
+	// Same as SECRET_KIND_SECRET.
+	SecretKind_SECRET_KIND_UNSPECIFIED SecretKind = 0
+	// Nobody but its tasks can read it.
+	SecretKind_SECRET_KIND_SECRET SecretKind = 1
+	// Users can read it, too.
+	SecretKind_SECRET_KIND_CONFIG SecretKind = 2
+	// It lets nodes pull images from a registry.
+	SecretKind_SECRET_KIND_LOGIN SecretKind = 3
+)
+
+// Enum value maps for SecretKind.
+var (
+	SecretKind_name = map[int32]string{
+		0: "SECRET_KIND_UNSPECIFIED",
+		1: "SECRET_KIND_SECRET",
+		2: "SECRET_KIND_CONFIG",
+		3: "SECRET_KIND_LOGIN",
+	}
+	SecretKind_value = map[string]int32{
+		"SECRET_KIND_UNSPECIFIED": 0,
+		"SECRET_KIND_SECRET":      1,
+		"SECRET_KIND_CONFIG":      2,
+		"SECRET_KIND_LOGIN":       3,
+	}
+)
+
+func (x SecretKind) Enum() *SecretKind {
+	p := new(SecretKind)
+	*p = x
+	return p
+}
+
+func (x SecretKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SecretKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
+}
+
+func (SecretKind) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[16]
+}
+
+func (x SecretKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SecretKind.Descriptor instead.
+func (SecretKind) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
+}
+
 // NodeLossAction determines what happens to a task whose node is down.
 type NodeLossAction int32
 
@@ -1001,11 +1066,11 @@ func (x NodeLossAction) String() string {
 }
 
 func (NodeLossAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[17].Descriptor()
 }
 
 func (NodeLossAction) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[16]
+	return &file_swarmnet_v1_objects_proto_enumTypes[17]
 }
 
 func (x NodeLossAction) Number() protoreflect.EnumNumber {
@@ -1014,7 +1079,7 @@ func (x NodeLossAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeLossAction.Descriptor instead.
 func (NodeLossAction) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 // MountType is the kind of a mount.
@@ -1058,11 +1123,11 @@ func (x MountType) String() string {
 }
 
 func (MountType) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[17].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[18].Descriptor()
 }
 
 func (MountType) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[17]
+	return &file_swarmnet_v1_objects_proto_enumTypes[18]
 }
 
 func (x MountType) Number() protoreflect.EnumNumber {
@@ -1071,7 +1136,7 @@ func (x MountType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MountType.Descriptor instead.
 func (MountType) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
 }
 
 // NetworkMode determines the network stack of a sandbox. The default is networks.
@@ -1118,11 +1183,11 @@ func (x NetworkMode) String() string {
 }
 
 func (NetworkMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[18].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[19].Descriptor()
 }
 
 func (NetworkMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[18]
+	return &file_swarmnet_v1_objects_proto_enumTypes[19]
 }
 
 func (x NetworkMode) Number() protoreflect.EnumNumber {
@@ -1131,7 +1196,7 @@ func (x NetworkMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NetworkMode.Descriptor instead.
 func (NetworkMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 // SandboxState is the state of a sandbox.
@@ -1178,11 +1243,11 @@ func (x SandboxState) String() string {
 }
 
 func (SandboxState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[19].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[20].Descriptor()
 }
 
 func (SandboxState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[19]
+	return &file_swarmnet_v1_objects_proto_enumTypes[20]
 }
 
 func (x SandboxState) Number() protoreflect.EnumNumber {
@@ -1191,7 +1256,7 @@ func (x SandboxState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SandboxState.Descriptor instead.
 func (SandboxState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{20}
 }
 
 // Prefix is an IP subnet, or an address with the prefix length of its subnet.
@@ -2931,6 +2996,8 @@ type ServiceSpec struct {
 	AllowFrom []string `protobuf:"bytes,11,rep,name=allow_from,json=allowFrom,proto3" json:"allow_from,omitempty"`
 	// Each task gets the addresses of the task before it in its slot. A change replaces no task.
 	KeepAddresses bool `protobuf:"varint,12,opt,name=keep_addresses,json=keepAddresses,proto3" json:"keep_addresses,omitempty"`
+	// Maximum number of tasks of a replicated job that run at the same time. 0: all.
+	MaxConcurrent uint32 `protobuf:"varint,13,opt,name=max_concurrent,json=maxConcurrent,proto3" json:"max_concurrent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3047,6 +3114,13 @@ func (x *ServiceSpec) GetKeepAddresses() bool {
 		return x.KeepAddresses
 	}
 	return false
+}
+
+func (x *ServiceSpec) GetMaxConcurrent() uint32 {
+	if x != nil {
+		return x.MaxConcurrent
+	}
+	return 0
 }
 
 // VIP is the virtual address of a service on a network.
@@ -3350,7 +3424,9 @@ type ServiceStatus struct {
 	Answering uint32 `protobuf:"varint,6,opt,name=answering,proto3" json:"answering,omitempty"`
 	// Reasons why the service has not converged, at most 20. A converged service has problems if a node cannot publish one
 	// of its ports.
-	Problems      []*ServiceProblem `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []*ServiceProblem `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
+	// Number of tasks of a job that have ended with status 0. A job has converged when this is equal to desired.
+	Completed     uint32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3432,6 +3508,13 @@ func (x *ServiceStatus) GetProblems() []*ServiceProblem {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *ServiceStatus) GetCompleted() uint32 {
+	if x != nil {
+		return x.Completed
+	}
+	return 0
 }
 
 // ServiceProblem is a reason why a service has not converged.
@@ -3628,7 +3711,9 @@ type HealthCheck struct {
 	// Do not stop an unhealthy process, and go on checking it. Only for sandboxes.
 	ReportOnly bool `protobuf:"varint,7,opt,name=report_only,json=reportOnly,proto3" json:"report_only,omitempty"`
 	// Path for an HTTP GET at tcp_port, such as "/healthz". The task is then healthy if the status is 200 to 399.
-	HttpPath      string `protobuf:"bytes,8,opt,name=http_path,json=httpPath,proto3" json:"http_path,omitempty"`
+	HttpPath string `protobuf:"bytes,8,opt,name=http_path,json=httpPath,proto3" json:"http_path,omitempty"`
+	// Time between two checks in the start period. Default: a time that grows from 0.1 s.
+	StartInterval *durationpb.Duration `protobuf:"bytes,9,opt,name=start_interval,json=startInterval,proto3" json:"start_interval,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3717,6 +3802,13 @@ func (x *HealthCheck) GetHttpPath() string {
 		return x.HttpPath
 	}
 	return ""
+}
+
+func (x *HealthCheck) GetStartInterval() *durationpb.Duration {
+	if x != nil {
+		return x.StartInterval
+	}
+	return nil
 }
 
 // DNSConfig has the resolver settings of a task or sandbox. Empty fields mean the host's settings.
@@ -3848,7 +3940,9 @@ type Placement struct {
 	MaxPerNode uint32 `protobuf:"varint,2,opt,name=max_per_node,json=maxPerNode,proto3" json:"max_per_node,omitempty"`
 	// Keys of the form node.labels.NAME. Tasks are spread evenly over the values of the first, and within each value over
 	// those of the next. Only for replicated services.
-	Spread        []string `protobuf:"bytes,3,rep,name=spread,proto3" json:"spread,omitempty"`
+	Spread []string `protobuf:"bytes,3,rep,name=spread,proto3" json:"spread,omitempty"`
+	// Platforms as OS/ARCHITECTURE, of which a node must have one. Empty: any.
+	Platforms     []string `protobuf:"bytes,4,rep,name=platforms,proto3" json:"platforms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3904,6 +3998,13 @@ func (x *Placement) GetSpread() []string {
 	return nil
 }
 
+func (x *Placement) GetPlatforms() []string {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
+}
+
 // Container has the settings of a task that runs in an image, on containerd.
 type Container struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3918,7 +4019,17 @@ type Container struct {
 	// Refuse writes to the image's files.
 	ReadOnly bool `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	// Add a process 1 that passes signals on and reaps ended processes.
-	Init          bool `protobuf:"varint,6,opt,name=init,proto3" json:"init,omitempty"`
+	Init bool `protobuf:"varint,6,opt,name=init,proto3" json:"init,omitempty"`
+	// Further groups of the process, as names of the image or numbers.
+	Groups []string `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Devices of the node that the container may use.
+	Devices []*Device `protobuf:"bytes,8,rep,name=devices,proto3" json:"devices,omitempty"`
+	// Size of /dev/shm in bytes. Default 64 MiB.
+	ShmSizeBytes uint64 `protobuf:"varint,9,opt,name=shm_size_bytes,json=shmSizeBytes,proto3" json:"shm_size_bytes,omitempty"`
+	// Amount of output that the node keeps.
+	Log *LogLimits `protobuf:"bytes,10,opt,name=log,proto3" json:"log,omitempty"`
+	// Changes to the image's HEALTHCHECK, which applies if TaskSpec.health is absent.
+	Check         *ImageCheck `protobuf:"bytes,11,opt,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3995,6 +4106,360 @@ func (x *Container) GetInit() bool {
 	return false
 }
 
+func (x *Container) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Container) GetDevices() []*Device {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
+func (x *Container) GetShmSizeBytes() uint64 {
+	if x != nil {
+		return x.ShmSizeBytes
+	}
+	return 0
+}
+
+func (x *Container) GetLog() *LogLimits {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+func (x *Container) GetCheck() *ImageCheck {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
+// A device of the node in a container.
+type Device struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absolute path on the node.
+	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// Absolute path in the container.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// Some of the letters r (read), w (write) and m (mknod).
+	Access        string `protobuf:"bytes,3,opt,name=access,proto3" json:"access,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Device) Reset() {
+	*x = Device{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Device) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Device) ProtoMessage() {}
+
+func (x *Device) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Device.ProtoReflect.Descriptor instead.
+func (*Device) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Device) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Device) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Device) GetAccess() string {
+	if x != nil {
+		return x.Access
+	}
+	return ""
+}
+
+// Amount of a task's output that its node keeps. 0 means the default.
+type LogLimits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Size of one file in bytes.
+	MaxSizeBytes uint64 `protobuf:"varint,1,opt,name=max_size_bytes,json=maxSizeBytes,proto3" json:"max_size_bytes,omitempty"`
+	// Number of files.
+	MaxFiles      uint32 `protobuf:"varint,2,opt,name=max_files,json=maxFiles,proto3" json:"max_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogLimits) Reset() {
+	*x = LogLimits{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogLimits) ProtoMessage() {}
+
+func (x *LogLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogLimits.ProtoReflect.Descriptor instead.
+func (*LogLimits) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *LogLimits) GetMaxSizeBytes() uint64 {
+	if x != nil {
+		return x.MaxSizeBytes
+	}
+	return 0
+}
+
+func (x *LogLimits) GetMaxFiles() uint32 {
+	if x != nil {
+		return x.MaxFiles
+	}
+	return 0
+}
+
+// Changes to the health check of an image. A field that is 0 leaves the image's value, or else Docker's default.
+type ImageCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Do not run the check.
+	Off bool `protobuf:"varint,1,opt,name=off,proto3" json:"off,omitempty"`
+	// Time between two checks.
+	Interval *durationpb.Duration `protobuf:"bytes,2,opt,name=interval,proto3" json:"interval,omitempty"`
+	// Maximum duration of a check.
+	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Number of failed checks in a row after which the task is unhealthy.
+	Retries uint32 `protobuf:"varint,4,opt,name=retries,proto3" json:"retries,omitempty"`
+	// Time after the start in which failures do not count.
+	StartPeriod *durationpb.Duration `protobuf:"bytes,5,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
+	// Time between two checks in the start period.
+	StartInterval *durationpb.Duration `protobuf:"bytes,6,opt,name=start_interval,json=startInterval,proto3" json:"start_interval,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageCheck) Reset() {
+	*x = ImageCheck{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageCheck) ProtoMessage() {}
+
+func (x *ImageCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageCheck.ProtoReflect.Descriptor instead.
+func (*ImageCheck) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ImageCheck) GetOff() bool {
+	if x != nil {
+		return x.Off
+	}
+	return false
+}
+
+func (x *ImageCheck) GetInterval() *durationpb.Duration {
+	if x != nil {
+		return x.Interval
+	}
+	return nil
+}
+
+func (x *ImageCheck) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ImageCheck) GetRetries() uint32 {
+	if x != nil {
+		return x.Retries
+	}
+	return 0
+}
+
+func (x *ImageCheck) GetStartPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.StartPeriod
+	}
+	return nil
+}
+
+func (x *ImageCheck) GetStartInterval() *durationpb.Duration {
+	if x != nil {
+		return x.StartInterval
+	}
+	return nil
+}
+
+// One version of a secret or a config in a task, as a file or as a variable.
+type SecretRef struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Secret or config.
+	Kind SecretKind `protobuf:"varint,1,opt,name=kind,proto3,enum=swarmnet.v1.SecretKind" json:"kind,omitempty"`
+	// Its name.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Id of the version. In a request, empty means the newest.
+	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Absolute path of the file. Empty if env is set.
+	Target string `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
+	// Name of the variable. Empty if target is set.
+	Env string `protobuf:"bytes,5,opt,name=env,proto3" json:"env,omitempty"`
+	// Owner of the file.
+	Uid uint32 `protobuf:"varint,6,opt,name=uid,proto3" json:"uid,omitempty"`
+	// Group of the file.
+	Gid uint32 `protobuf:"varint,7,opt,name=gid,proto3" json:"gid,omitempty"`
+	// Permissions of the file, as in chmod(2).
+	Mode          uint32 `protobuf:"varint,8,opt,name=mode,proto3" json:"mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretRef) Reset() {
+	*x = SecretRef{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretRef) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretRef) ProtoMessage() {}
+
+func (x *SecretRef) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretRef.ProtoReflect.Descriptor instead.
+func (*SecretRef) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *SecretRef) GetKind() SecretKind {
+	if x != nil {
+		return x.Kind
+	}
+	return SecretKind_SECRET_KIND_UNSPECIFIED
+}
+
+func (x *SecretRef) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SecretRef) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *SecretRef) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *SecretRef) GetEnv() string {
+	if x != nil {
+		return x.Env
+	}
+	return ""
+}
+
+func (x *SecretRef) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *SecretRef) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *SecretRef) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
 // TaskSpec describes the process of a task or sandbox.
 type TaskSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4047,14 +4512,18 @@ type TaskSpec struct {
 	// Image to run in. It gives the defaults of env, dir, user and stop_signal. Absent: command runs on the node.
 	Container *Container `protobuf:"bytes,23,opt,name=container,proto3" json:"container,omitempty"`
 	// What happens to a service's task if its node is down.
-	NodeLoss      *NodeLossPolicy `protobuf:"bytes,24,opt,name=node_loss,json=nodeLoss,proto3" json:"node_loss,omitempty"`
+	NodeLoss *NodeLossPolicy `protobuf:"bytes,24,opt,name=node_loss,json=nodeLoss,proto3" json:"node_loss,omitempty"`
+	// Secrets and configs that the task gets.
+	Secrets []*SecretRef `protobuf:"bytes,25,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	// Hostname, env, labels and the sources of mounts may have Docker's templates, beyond the plain placeholders.
+	Templates     bool `protobuf:"varint,26,opt,name=templates,proto3" json:"templates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4066,7 +4535,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4079,7 +4548,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TaskSpec) GetCommand() []string {
@@ -4250,6 +4719,20 @@ func (x *TaskSpec) GetNodeLoss() *NodeLossPolicy {
 	return nil
 }
 
+func (x *TaskSpec) GetSecrets() []*SecretRef {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *TaskSpec) GetTemplates() bool {
+	if x != nil {
+		return x.Templates
+	}
+	return false
+}
+
 // NodeLossPolicy has the settings for the loss of a task's node.
 type NodeLossPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4263,7 +4746,7 @@ type NodeLossPolicy struct {
 
 func (x *NodeLossPolicy) Reset() {
 	*x = NodeLossPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4758,7 @@ func (x *NodeLossPolicy) String() string {
 func (*NodeLossPolicy) ProtoMessage() {}
 
 func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4771,7 @@ func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLossPolicy.ProtoReflect.Descriptor instead.
 func (*NodeLossPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodeLossPolicy) GetAction() NodeLossAction {
@@ -4318,7 +4801,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4330,7 +4813,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4343,7 +4826,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -4375,7 +4858,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4870,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4883,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -4437,7 +4920,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4932,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4945,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -4494,7 +4977,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4506,7 +4989,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4519,7 +5002,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Ulimit) GetName() string {
@@ -4562,7 +5045,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4574,7 +5057,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4587,7 +5070,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -4636,21 +5119,32 @@ type Mount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Kind.
 	Type MountType `protobuf:"varint,1,opt,name=type,proto3,enum=swarmnet.v1.MountType" json:"type,omitempty"`
-	// Absolute path on the node, for MOUNT_TYPE_BIND. Name, for MOUNT_TYPE_VOLUME.
+	// Absolute path on the node, for MOUNT_TYPE_BIND. Name, for MOUNT_TYPE_VOLUME; a volume without one ends with its
+	// task.
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
 	// Absolute path in the task. Without an image, it must exist on the node, or lie in a tmpfs of the task.
 	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
 	// Refuse writes.
 	ReadOnly bool `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	// Settings for MOUNT_TYPE_TMPFS.
-	Tmpfs         *TmpfsOptions `protobuf:"bytes,5,opt,name=tmpfs,proto3" json:"tmpfs,omitempty"`
+	Tmpfs *TmpfsOptions `protobuf:"bytes,5,opt,name=tmpfs,proto3" json:"tmpfs,omitempty"`
+	// Propagation of mounts below a bind mount: rprivate (default), private, rshared, shared, rslave or slave.
+	Propagation string `protobuf:"bytes,6,opt,name=propagation,proto3" json:"propagation,omitempty"`
+	// Create the source of a bind mount as a directory if it is missing.
+	CreateSource bool `protobuf:"varint,7,opt,name=create_source,json=createSource,proto3" json:"create_source,omitempty"`
+	// Do not fill an empty volume with the image's files.
+	NoCopy bool `protobuf:"varint,8,opt,name=no_copy,json=noCopy,proto3" json:"no_copy,omitempty"`
+	// Relative path in the volume that is mounted in place of the whole.
+	Subpath string `protobuf:"bytes,9,opt,name=subpath,proto3" json:"subpath,omitempty"`
+	// Settings with which a node creates the volume if it lacks it.
+	Volume        *VolumeOptions `protobuf:"bytes,10,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4662,7 +5156,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4675,7 +5169,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Mount) GetType() MountType {
@@ -4713,6 +5207,114 @@ func (x *Mount) GetTmpfs() *TmpfsOptions {
 	return nil
 }
 
+func (x *Mount) GetPropagation() string {
+	if x != nil {
+		return x.Propagation
+	}
+	return ""
+}
+
+func (x *Mount) GetCreateSource() bool {
+	if x != nil {
+		return x.CreateSource
+	}
+	return false
+}
+
+func (x *Mount) GetNoCopy() bool {
+	if x != nil {
+		return x.NoCopy
+	}
+	return false
+}
+
+func (x *Mount) GetSubpath() string {
+	if x != nil {
+		return x.Subpath
+	}
+	return ""
+}
+
+func (x *Mount) GetVolume() *VolumeOptions {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+// Settings of a volume.
+type VolumeOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Labels for filters.
+	Labels map[string]string `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// File system to mount, such as "nfs" or "cifs", or "none" for a bind. Empty: a directory of the node.
+	Type string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	// Source as in mount(8), such as ":/export".
+	Device string `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`
+	// Options as in mount(8), such as "addr=192.0.2.1,rw". They may have a password.
+	Options       string `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeOptions) Reset() {
+	*x = VolumeOptions{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeOptions) ProtoMessage() {}
+
+func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeOptions.ProtoReflect.Descriptor instead.
+func (*VolumeOptions) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *VolumeOptions) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *VolumeOptions) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *VolumeOptions) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *VolumeOptions) GetOptions() string {
+	if x != nil {
+		return x.Options
+	}
+	return ""
+}
+
 // TmpfsOptions are the settings of a tmpfs.
 type TmpfsOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4732,7 +5334,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4744,7 +5346,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4757,7 +5359,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -4818,7 +5420,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +5432,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +5445,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -4936,14 +5538,16 @@ type Task struct {
 	// Additional networks to which a user has connected this task alone.
 	Connected []*NetworkAttachment `protobuf:"bytes,18,rep,name=connected,proto3" json:"connected,omitempty"`
 	// A rebalance replaces the task, to get its successor onto another node.
-	Displaced     bool `protobuf:"varint,19,opt,name=displaced,proto3" json:"displaced,omitempty"`
+	Displaced bool `protobuf:"varint,19,opt,name=displaced,proto3" json:"displaced,omitempty"`
+	// Labels of the service at the task's creation, if TaskSpec.templates is set.
+	ServiceLabels map[string]string `protobuf:"bytes,20,rep,name=service_labels,json=serviceLabels,proto3" json:"service_labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4955,7 +5559,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4968,7 +5572,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Task) GetId() string {
@@ -5104,6 +5708,13 @@ func (x *Task) GetDisplaced() bool {
 	return false
 }
 
+func (x *Task) GetServiceLabels() map[string]string {
+	if x != nil {
+		return x.ServiceLabels
+	}
+	return nil
+}
+
 // Slot has what one slot of a replicated service keeps from one task to the next.
 type Slot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5127,7 +5738,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5750,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5763,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Slot) GetId() string {
@@ -5217,7 +5828,7 @@ type SlotAddr struct {
 
 func (x *SlotAddr) Reset() {
 	*x = SlotAddr{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5229,7 +5840,7 @@ func (x *SlotAddr) String() string {
 func (*SlotAddr) ProtoMessage() {}
 
 func (x *SlotAddr) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5242,7 +5853,7 @@ func (x *SlotAddr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
 func (*SlotAddr) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SlotAddr) GetNetwork() string {
@@ -5272,7 +5883,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5284,7 +5895,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5297,7 +5908,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -5343,7 +5954,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5355,7 +5966,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5368,7 +5979,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -5449,7 +6060,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5461,7 +6072,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5474,7 +6085,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -5523,7 +6134,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5535,7 +6146,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5548,7 +6159,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -5620,7 +6231,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5632,7 +6243,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5645,7 +6256,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -5682,7 +6293,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5694,7 +6305,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5707,7 +6318,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -5758,7 +6369,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5770,7 +6381,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5783,7 +6394,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -5840,7 +6451,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5852,7 +6463,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5865,7 +6476,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Cluster) GetId() string {
@@ -5992,7 +6603,7 @@ type RecoveryState struct {
 
 func (x *RecoveryState) Reset() {
 	*x = RecoveryState{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6004,7 +6615,7 @@ func (x *RecoveryState) String() string {
 func (*RecoveryState) ProtoMessage() {}
 
 func (x *RecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6017,7 +6628,7 @@ func (x *RecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
 func (*RecoveryState) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RecoveryState) GetRevision() uint64 {
@@ -6068,7 +6679,7 @@ type FormerManager struct {
 
 func (x *FormerManager) Reset() {
 	*x = FormerManager{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6080,7 +6691,7 @@ func (x *FormerManager) String() string {
 func (*FormerManager) ProtoMessage() {}
 
 func (x *FormerManager) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6093,7 +6704,7 @@ func (x *FormerManager) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
 func (*FormerManager) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FormerManager) GetNode() string {
@@ -6125,7 +6736,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6137,7 +6748,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6150,7 +6761,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Origin) GetFrom() string {
@@ -6207,7 +6818,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6219,7 +6830,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6232,7 +6843,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ClusterView) GetId() string {
@@ -6344,7 +6955,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6356,7 +6967,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6369,7 +6980,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -6464,7 +7075,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6476,7 +7087,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6489,7 +7100,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Sandbox) GetId() string {
@@ -6598,7 +7209,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6610,7 +7221,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6623,7 +7234,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -6668,7 +7279,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6680,7 +7291,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6693,7 +7304,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Claim) GetOwner() string {
@@ -6756,7 +7367,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6768,7 +7379,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6781,7 +7392,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -6827,7 +7438,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6839,7 +7450,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6852,7 +7463,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Difference) GetPart() string {
@@ -6893,7 +7504,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6905,7 +7516,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6918,7 +7529,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -7119,7 +7730,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05order\x18\x03 \x01(\x0e2\x18.swarmnet.v1.UpdateOrderR\x05order\x12A\n" +
 	"\x0efailure_action\x18\x04 \x01(\x0e2\x1a.swarmnet.v1.FailureActionR\rfailureAction\x123\n" +
 	"\amonitor\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amonitor\x12*\n" +
-	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\xf4\x04\n" +
+	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\xa1\x05\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.ServiceSpec.LabelsEntryR\x06labels\x12,\n" +
@@ -7134,7 +7745,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	" \x01(\v2\x19.swarmnet.v1.UpdateConfigR\brollback\x12#\n" +
 	"\n" +
 	"allow_from\x18\v \x03(\tB\x04\x90\xb5\x18\x03R\tallowFrom\x12+\n" +
-	"\x0ekeep_addresses\x18\f \x01(\bB\x04\x90\xb5\x18\x04R\rkeepAddresses\x1a9\n" +
+	"\x0ekeep_addresses\x18\f \x01(\bB\x04\x90\xb5\x18\x04R\rkeepAddresses\x12+\n" +
+	"\x0emax_concurrent\x18\r \x01(\rB\x04\x90\xb5\x18\x04R\rmaxConcurrent\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
@@ -7160,7 +7772,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bremoving\x18\n" +
 	" \x01(\bR\bremoving\x12<\n" +
 	"\x06status\x18\v \x01(\v2\x1a.swarmnet.v1.ServiceStatusB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\x06status\x12+\n" +
-	"\fspec_updated\x18\f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\xe8\x01\n" +
+	"\fspec_updated\x18\f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\x90\x02\n" +
 	"\rServiceStatus\x12\x1c\n" +
 	"\tconverged\x18\x01 \x01(\bR\tconverged\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\rR\arunning\x12\x18\n" +
@@ -7168,7 +7780,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\aupdated\x18\x04 \x01(\rR\aupdated\x12\x14\n" +
 	"\x05nodes\x18\x05 \x01(\rR\x05nodes\x12\x1c\n" +
 	"\tanswering\x18\x06 \x01(\rR\tanswering\x127\n" +
-	"\bproblems\x18\a \x03(\v2\x1b.swarmnet.v1.ServiceProblemR\bproblems\"\xd9\x01\n" +
+	"\bproblems\x18\a \x03(\v2\x1b.swarmnet.v1.ServiceProblemR\bproblems\x12&\n" +
+	"\tcompleted\x18\b \x01(\rB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\tcompleted\"\xd9\x01\n" +
 	"\x0eServiceProblem\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x12\n" +
@@ -7182,7 +7795,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcondition\x18\x01 \x01(\x0e2\x1d.swarmnet.v1.RestartConditionR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12!\n" +
 	"\fmax_attempts\x18\x03 \x01(\rR\vmaxAttempts\x121\n" +
-	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xd4\x02\n" +
+	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xa0\x03\n" +
 	"\vHealthCheck\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x19\n" +
 	"\btcp_port\x18\x02 \x01(\rR\atcpPort\x125\n" +
@@ -7192,19 +7805,21 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fstart_period\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12)\n" +
 	"\vreport_only\x18\a \x01(\bB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\n" +
 	"reportOnly\x12!\n" +
-	"\thttp_path\x18\b \x01(\tB\x04\x90\xb5\x18\x03R\bhttpPath\"W\n" +
+	"\thttp_path\x18\b \x01(\tB\x04\x90\xb5\x18\x03R\bhttpPath\x12J\n" +
+	"\x0estart_interval\x18\t \x01(\v2\x19.google.protobuf.DurationB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\rstartInterval\"W\n" +
 	"\tDNSConfig\x12\x18\n" +
 	"\aservers\x18\x01 \x03(\fR\aservers\x12\x16\n" +
 	"\x06search\x18\x02 \x03(\tR\x06search\x12\x18\n" +
 	"\aoptions\x18\x03 \x03(\tR\aoptions\"3\n" +
 	"\tHostEntry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\fR\x04addr\"q\n" +
+	"\x04addr\x18\x02 \x01(\fR\x04addr\"\x99\x01\n" +
 	"\tPlacement\x12 \n" +
 	"\vconstraints\x18\x01 \x03(\tR\vconstraints\x12 \n" +
 	"\fmax_per_node\x18\x02 \x01(\rR\n" +
 	"maxPerNode\x12 \n" +
-	"\x06spread\x18\x03 \x03(\tB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\x06spread\"\xb3\x01\n" +
+	"\x06spread\x18\x03 \x03(\tB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\x06spread\x12&\n" +
+	"\tplatforms\x18\x04 \x03(\tB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tplatforms\"\x9f\x03\n" +
 	"\tContainer\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x12\x1e\n" +
@@ -7213,7 +7828,38 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"entrypoint\x12\x12\n" +
 	"\x04args\x18\x04 \x03(\tR\x04args\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x12\n" +
-	"\x04init\x18\x06 \x01(\bR\x04init\"\xa9\t\n" +
+	"\x04init\x18\x06 \x01(\bR\x04init\x12\x1c\n" +
+	"\x06groups\x18\a \x03(\tB\x04\x90\xb5\x18\x04R\x06groups\x123\n" +
+	"\adevices\x18\b \x03(\v2\x13.swarmnet.v1.DeviceB\x04\x90\xb5\x18\x04R\adevices\x12*\n" +
+	"\x0eshm_size_bytes\x18\t \x01(\x04B\x04\x90\xb5\x18\x04R\fshmSizeBytes\x122\n" +
+	"\x03log\x18\n" +
+	" \x01(\v2\x16.swarmnet.v1.LogLimitsB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\x03log\x127\n" +
+	"\x05check\x18\v \x01(\v2\x17.swarmnet.v1.ImageCheckB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\x05check\"P\n" +
+	"\x06Device\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x16\n" +
+	"\x06access\x18\x03 \x01(\tR\x06access\"N\n" +
+	"\tLogLimits\x12$\n" +
+	"\x0emax_size_bytes\x18\x01 \x01(\x04R\fmaxSizeBytes\x12\x1b\n" +
+	"\tmax_files\x18\x02 \x01(\rR\bmaxFiles\"\xa4\x02\n" +
+	"\n" +
+	"ImageCheck\x12\x10\n" +
+	"\x03off\x18\x01 \x01(\bR\x03off\x125\n" +
+	"\binterval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
+	"\aretries\x18\x04 \x01(\rR\aretries\x12<\n" +
+	"\fstart_period\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12@\n" +
+	"\x0estart_interval\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\rstartInterval\"\xc8\x01\n" +
+	"\tSecretRef\x12+\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x17.swarmnet.v1.SecretKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x16\n" +
+	"\x06target\x18\x04 \x01(\tR\x06target\x12\x10\n" +
+	"\x03env\x18\x05 \x01(\tR\x03env\x12\x10\n" +
+	"\x03uid\x18\x06 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\a \x01(\rR\x03gid\x12\x12\n" +
+	"\x04mode\x18\b \x01(\rR\x04mode\"\x85\n" +
+	"\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x16\n" +
 	"\x03env\x18\x02 \x03(\tB\x04ص\x18\x02R\x03env\x12\x10\n" +
@@ -7242,7 +7888,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06mounts\x18\x15 \x03(\v2\x12.swarmnet.v1.MountB\x04\x90\xb5\x18\x03R\x06mounts\x12(\n" +
 	"\room_score_adj\x18\x16 \x01(\x05B\x04\x90\xb5\x18\x03R\voomScoreAdj\x12:\n" +
 	"\tcontainer\x18\x17 \x01(\v2\x16.swarmnet.v1.ContainerB\x04\x90\xb5\x18\x03R\tcontainer\x12>\n" +
-	"\tnode_loss\x18\x18 \x01(\v2\x1b.swarmnet.v1.NodeLossPolicyB\x04\x90\xb5\x18\x04R\bnodeLoss\x1a9\n" +
+	"\tnode_loss\x18\x18 \x01(\v2\x1b.swarmnet.v1.NodeLossPolicyB\x04\x90\xb5\x18\x04R\bnodeLoss\x126\n" +
+	"\asecrets\x18\x19 \x03(\v2\x16.swarmnet.v1.SecretRefB\x04\x90\xb5\x18\x04R\asecrets\x12\"\n" +
+	"\ttemplates\x18\x1a \x01(\bB\x04\x90\xb5\x18\x04R\ttemplates\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -7272,13 +7920,27 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\acap_add\x18\x01 \x03(\tR\x06capAdd\x12\x19\n" +
 	"\bcap_drop\x18\x02 \x03(\tR\acapDrop\x12,\n" +
 	"\x11no_new_privileges\x18\x03 \x01(\bH\x00R\x0fnoNewPrivilegesB\x10\n" +
-	"\x0enew_privileges\"\xb1\x01\n" +
+	"\x0enew_privileges\"\xfd\x02\n" +
 	"\x05Mount\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.swarmnet.v1.MountTypeR\x04type\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\tR\x06target\x12\x1b\n" +
 	"\tread_only\x18\x04 \x01(\bR\breadOnly\x12/\n" +
-	"\x05tmpfs\x18\x05 \x01(\v2\x19.swarmnet.v1.TmpfsOptionsR\x05tmpfs\"y\n" +
+	"\x05tmpfs\x18\x05 \x01(\v2\x19.swarmnet.v1.TmpfsOptionsR\x05tmpfs\x12&\n" +
+	"\vpropagation\x18\x06 \x01(\tB\x04\x90\xb5\x18\x04R\vpropagation\x12)\n" +
+	"\rcreate_source\x18\a \x01(\bB\x04\x90\xb5\x18\x04R\fcreateSource\x12\x1d\n" +
+	"\ano_copy\x18\b \x01(\bB\x04\x90\xb5\x18\x04R\x06noCopy\x12\x1e\n" +
+	"\asubpath\x18\t \x01(\tB\x04\x90\xb5\x18\x04R\asubpath\x128\n" +
+	"\x06volume\x18\n" +
+	" \x01(\v2\x1a.swarmnet.v1.VolumeOptionsB\x04\x90\xb5\x18\x04R\x06volume\"\xd6\x01\n" +
+	"\rVolumeOptions\x12>\n" +
+	"\x06labels\x18\x01 \x03(\v2&.swarmnet.v1.VolumeOptions.LabelsEntryR\x06labels\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
+	"\x06device\x18\x03 \x01(\tR\x06device\x12\x1e\n" +
+	"\aoptions\x18\x04 \x01(\tB\x04ص\x18\x01R\aoptions\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"y\n" +
 	"\fTmpfsOptions\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x12\n" +
@@ -7294,7 +7956,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03err\x18\x04 \x01(\tR\x03err\x12\x1b\n" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
-	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xe5\x05\n" +
+	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xfa\x06\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -7317,7 +7979,11 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x04note\x18\x10 \x01(\tR\x04note\x12\x16\n" +
 	"\x06member\x18\x11 \x01(\tR\x06member\x12<\n" +
 	"\tconnected\x18\x12 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\tconnected\x12&\n" +
-	"\tdisplaced\x18\x13 \x01(\bB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tdisplaced\"\xc4\x01\n" +
+	"\tdisplaced\x18\x13 \x01(\bB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tdisplaced\x12Q\n" +
+	"\x0eservice_labels\x18\x14 \x03(\v2$.swarmnet.v1.Task.ServiceLabelsEntryB\x04\x90\xb5\x18\x04R\rserviceLabels\x1a@\n" +
+	"\x12ServiceLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc4\x01\n" +
 	"\x04Slot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -7498,12 +8164,14 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bStopping\x12\x18\n" +
 	"\x14STOPPING_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTOPPING_DAEMON\x10\x01\x12\x11\n" +
-	"\rSTOPPING_HOST\x10\x02*|\n" +
+	"\rSTOPPING_HOST\x10\x02*\xc6\x01\n" +
 	"\vServiceMode\x12\x1c\n" +
 	"\x18SERVICE_MODE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17SERVICE_MODE_REPLICATED\x10\x01\x12\x17\n" +
 	"\x13SERVICE_MODE_GLOBAL\x10\x02\x12\x19\n" +
-	"\x15SERVICE_MODE_EXTERNAL\x10\x03*]\n" +
+	"\x15SERVICE_MODE_EXTERNAL\x10\x03\x12%\n" +
+	"\x1bSERVICE_MODE_REPLICATED_JOB\x10\x04\x1a\x04\x90\xb5\x18\x04\x12!\n" +
+	"\x17SERVICE_MODE_GLOBAL_JOB\x10\x05\x1a\x04\x90\xb5\x18\x04*]\n" +
 	"\fEndpointMode\x12\x1d\n" +
 	"\x19ENDPOINT_MODE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11ENDPOINT_MODE_VIP\x10\x01\x12\x17\n" +
@@ -7571,7 +8239,13 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x17PULL_POLICY_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13PULL_POLICY_MISSING\x10\x01\x12\x16\n" +
 	"\x12PULL_POLICY_ALWAYS\x10\x02\x12\x15\n" +
-	"\x11PULL_POLICY_NEVER\x10\x03*\x87\x01\n" +
+	"\x11PULL_POLICY_NEVER\x10\x03*p\n" +
+	"\n" +
+	"SecretKind\x12\x1b\n" +
+	"\x17SECRET_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12SECRET_KIND_SECRET\x10\x01\x12\x16\n" +
+	"\x12SECRET_KIND_CONFIG\x10\x02\x12\x15\n" +
+	"\x11SECRET_KIND_LOGIN\x10\x03*\x87\x01\n" +
 	"\x0eNodeLossAction\x12 \n" +
 	"\x1cNODE_LOSS_ACTION_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18NODE_LOSS_ACTION_REPLACE\x10\x01\x12\x19\n" +
@@ -7607,8 +8281,8 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_objects_proto_rawDescData
 }
 
-var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 20)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 21)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -7626,239 +8300,260 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(RestartCondition)(0),         // 13: swarmnet.v1.RestartCondition
 	(HealthState)(0),              // 14: swarmnet.v1.HealthState
 	(PullPolicy)(0),               // 15: swarmnet.v1.PullPolicy
-	(NodeLossAction)(0),           // 16: swarmnet.v1.NodeLossAction
-	(MountType)(0),                // 17: swarmnet.v1.MountType
-	(NetworkMode)(0),              // 18: swarmnet.v1.NetworkMode
-	(SandboxState)(0),             // 19: swarmnet.v1.SandboxState
-	(*Prefix)(nil),                // 20: swarmnet.v1.Prefix
-	(*Meta)(nil),                  // 21: swarmnet.v1.Meta
-	(*NodeSpec)(nil),              // 22: swarmnet.v1.NodeSpec
-	(*NodeDescription)(nil),       // 23: swarmnet.v1.NodeDescription
-	(*NodeStatus)(nil),            // 24: swarmnet.v1.NodeStatus
-	(*Node)(nil),                  // 25: swarmnet.v1.Node
-	(*PartFailure)(nil),           // 26: swarmnet.v1.PartFailure
-	(*DegradedPort)(nil),          // 27: swarmnet.v1.DegradedPort
-	(*IPAMConfig)(nil),            // 28: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 29: swarmnet.v1.NetworkSpec
-	(*Subnet)(nil),                // 30: swarmnet.v1.Subnet
-	(*Network)(nil),               // 31: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 32: swarmnet.v1.Endpoint
-	(*PeerEndpoint)(nil),          // 33: swarmnet.v1.PeerEndpoint
-	(*PortSpec)(nil),              // 34: swarmnet.v1.PortSpec
-	(*NetworkAttachment)(nil),     // 35: swarmnet.v1.NetworkAttachment
-	(*UpdateConfig)(nil),          // 36: swarmnet.v1.UpdateConfig
-	(*ServiceSpec)(nil),           // 37: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 38: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 39: swarmnet.v1.UpdateStatus
-	(*Service)(nil),               // 40: swarmnet.v1.Service
-	(*ServiceStatus)(nil),         // 41: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 42: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 43: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 44: swarmnet.v1.HealthCheck
-	(*DNSConfig)(nil),             // 45: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 46: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 47: swarmnet.v1.Placement
-	(*Container)(nil),             // 48: swarmnet.v1.Container
-	(*TaskSpec)(nil),              // 49: swarmnet.v1.TaskSpec
-	(*NodeLossPolicy)(nil),        // 50: swarmnet.v1.NodeLossPolicy
-	(*Resources)(nil),             // 51: swarmnet.v1.Resources
-	(*Limits)(nil),                // 52: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 53: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 54: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 55: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 56: swarmnet.v1.Mount
-	(*TmpfsOptions)(nil),          // 57: swarmnet.v1.TmpfsOptions
-	(*TaskStatus)(nil),            // 58: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 59: swarmnet.v1.Task
-	(*Slot)(nil),                  // 60: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 61: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 62: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 63: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 64: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 65: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 66: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 67: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 68: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 69: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 70: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 71: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 72: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 73: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 74: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 75: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 76: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 77: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 78: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 79: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 80: swarmnet.v1.Encryption
-	nil,                           // 81: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 82: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 83: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 84: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 85: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 86: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 87: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 88: swarmnet.v1.TaskSpec.SysctlsEntry
-	(*timestamppb.Timestamp)(nil), // 89: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 90: google.protobuf.Duration
+	(SecretKind)(0),               // 16: swarmnet.v1.SecretKind
+	(NodeLossAction)(0),           // 17: swarmnet.v1.NodeLossAction
+	(MountType)(0),                // 18: swarmnet.v1.MountType
+	(NetworkMode)(0),              // 19: swarmnet.v1.NetworkMode
+	(SandboxState)(0),             // 20: swarmnet.v1.SandboxState
+	(*Prefix)(nil),                // 21: swarmnet.v1.Prefix
+	(*Meta)(nil),                  // 22: swarmnet.v1.Meta
+	(*NodeSpec)(nil),              // 23: swarmnet.v1.NodeSpec
+	(*NodeDescription)(nil),       // 24: swarmnet.v1.NodeDescription
+	(*NodeStatus)(nil),            // 25: swarmnet.v1.NodeStatus
+	(*Node)(nil),                  // 26: swarmnet.v1.Node
+	(*PartFailure)(nil),           // 27: swarmnet.v1.PartFailure
+	(*DegradedPort)(nil),          // 28: swarmnet.v1.DegradedPort
+	(*IPAMConfig)(nil),            // 29: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 30: swarmnet.v1.NetworkSpec
+	(*Subnet)(nil),                // 31: swarmnet.v1.Subnet
+	(*Network)(nil),               // 32: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 33: swarmnet.v1.Endpoint
+	(*PeerEndpoint)(nil),          // 34: swarmnet.v1.PeerEndpoint
+	(*PortSpec)(nil),              // 35: swarmnet.v1.PortSpec
+	(*NetworkAttachment)(nil),     // 36: swarmnet.v1.NetworkAttachment
+	(*UpdateConfig)(nil),          // 37: swarmnet.v1.UpdateConfig
+	(*ServiceSpec)(nil),           // 38: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 39: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 40: swarmnet.v1.UpdateStatus
+	(*Service)(nil),               // 41: swarmnet.v1.Service
+	(*ServiceStatus)(nil),         // 42: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 43: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 44: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 45: swarmnet.v1.HealthCheck
+	(*DNSConfig)(nil),             // 46: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 47: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 48: swarmnet.v1.Placement
+	(*Container)(nil),             // 49: swarmnet.v1.Container
+	(*Device)(nil),                // 50: swarmnet.v1.Device
+	(*LogLimits)(nil),             // 51: swarmnet.v1.LogLimits
+	(*ImageCheck)(nil),            // 52: swarmnet.v1.ImageCheck
+	(*SecretRef)(nil),             // 53: swarmnet.v1.SecretRef
+	(*TaskSpec)(nil),              // 54: swarmnet.v1.TaskSpec
+	(*NodeLossPolicy)(nil),        // 55: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 56: swarmnet.v1.Resources
+	(*Limits)(nil),                // 57: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 58: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 59: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 60: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 61: swarmnet.v1.Mount
+	(*VolumeOptions)(nil),         // 62: swarmnet.v1.VolumeOptions
+	(*TmpfsOptions)(nil),          // 63: swarmnet.v1.TmpfsOptions
+	(*TaskStatus)(nil),            // 64: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 65: swarmnet.v1.Task
+	(*Slot)(nil),                  // 66: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 67: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 68: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 69: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 70: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 71: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 72: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 73: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 74: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 75: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 76: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 77: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 78: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 79: swarmnet.v1.ClusterView
+	(*SandboxSpec)(nil),           // 80: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 81: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 82: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 83: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 84: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 85: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 86: swarmnet.v1.Encryption
+	nil,                           // 87: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 88: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 89: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 90: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 91: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 92: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 93: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 94: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 95: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 96: swarmnet.v1.Task.ServiceLabelsEntry
+	(*timestamppb.Timestamp)(nil), // 97: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 98: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	89,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	89,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	81,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	97,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	97,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	87,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
-	20,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	51,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	21,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
+	56,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	89,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	89,  // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	97,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	97,  // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
-	21,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
-	22,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
-	23,  // 13: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
-	24,  // 14: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
+	22,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
+	23,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
+	24,  // 13: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
+	25,  // 14: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
 	0,   // 15: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
-	20,  // 16: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	27,  // 17: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	26,  // 18: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	21,  // 16: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
+	28,  // 17: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	27,  // 18: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
 	6,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	20,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	20,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	82,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	83,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	84,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	28,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	20,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	20,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	85,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	21,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	29,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	30,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	21,  // 32: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	20,  // 33: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	45,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	32,  // 35: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	21,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	21,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	88,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	89,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	90,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	29,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	21,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	21,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	91,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	22,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	30,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	31,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	22,  // 32: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	21,  // 33: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	46,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	33,  // 35: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
 	12,  // 36: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
 	11,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	6,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	7,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	90,  // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	98,  // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	8,   // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	9,   // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	90,  // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	86,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	98,  // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	92,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 45: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	49,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	35,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	54,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	36,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	5,   // 48: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	34,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	36,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	36,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	35,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	37,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	37,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
 	10,  // 52: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	89,  // 53: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	89,  // 54: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	21,  // 55: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	37,  // 56: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	37,  // 57: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	38,  // 58: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	34,  // 59: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	39,  // 60: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	41,  // 61: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	42,  // 62: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	97,  // 53: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	97,  // 54: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	22,  // 55: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	38,  // 56: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	38,  // 57: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	39,  // 58: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	35,  // 59: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	40,  // 60: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	42,  // 61: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	43,  // 62: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	11,  // 63: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	13,  // 64: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	90,  // 65: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	90,  // 66: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	90,  // 67: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	90,  // 68: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	90,  // 69: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	15,  // 70: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	87,  // 71: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	45,  // 72: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	46,  // 73: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	43,  // 74: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	47,  // 75: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	44,  // 76: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	90,  // 77: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	53,  // 78: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	54,  // 79: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	88,  // 80: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	55,  // 81: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	56,  // 82: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	48,  // 83: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	50,  // 84: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	16,  // 85: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	90,  // 86: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	52,  // 87: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	51,  // 88: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	17,  // 89: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	57,  // 90: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	11,  // 91: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	89,  // 92: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	14,  // 93: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	21,  // 94: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	49,  // 95: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	35,  // 96: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	34,  // 97: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	12,  // 98: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	58,  // 99: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	89,  // 100: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	89,  // 101: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	35,  // 102: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	21,  // 103: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	61,  // 104: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	20,  // 105: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	20,  // 106: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	62,  // 107: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	90,  // 108: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	90,  // 109: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	90,  // 110: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	90,  // 111: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	80,  // 112: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 113: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 114: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	89,  // 115: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	89,  // 116: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	68,  // 117: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	21,  // 118: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	63,  // 119: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	64,  // 120: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	66,  // 121: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	89,  // 122: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	65,  // 123: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	67,  // 124: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	70,  // 125: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	89,  // 126: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	71,  // 127: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	66,  // 128: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	90,  // 129: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	31,  // 130: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	80,  // 131: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	20,  // 132: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	49,  // 133: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	18,  // 134: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	35,  // 135: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	34,  // 136: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	21,  // 137: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	74,  // 138: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	32,  // 139: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	34,  // 140: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	19,  // 141: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	58,  // 142: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	89,  // 143: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	89,  // 144: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	76,  // 145: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	77,  // 146: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	34,  // 147: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	79,  // 148: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	26,  // 149: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	90,  // 150: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	151, // [151:151] is the sub-list for method output_type
-	151, // [151:151] is the sub-list for method input_type
-	151, // [151:151] is the sub-list for extension type_name
-	151, // [151:151] is the sub-list for extension extendee
-	0,   // [0:151] is the sub-list for field type_name
+	98,  // 65: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	98,  // 66: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	98,  // 67: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	98,  // 68: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	98,  // 69: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	98,  // 70: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	15,  // 71: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	50,  // 72: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	51,  // 73: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	52,  // 74: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	98,  // 75: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	98,  // 76: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	98,  // 77: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	98,  // 78: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	16,  // 79: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	93,  // 80: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	46,  // 81: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	47,  // 82: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	44,  // 83: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	48,  // 84: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	45,  // 85: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	98,  // 86: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	58,  // 87: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	59,  // 88: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	94,  // 89: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	60,  // 90: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	61,  // 91: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	49,  // 92: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	55,  // 93: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	53,  // 94: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	17,  // 95: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	98,  // 96: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	57,  // 97: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	56,  // 98: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	18,  // 99: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	63,  // 100: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	62,  // 101: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	95,  // 102: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	11,  // 103: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	97,  // 104: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	14,  // 105: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	22,  // 106: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	54,  // 107: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	36,  // 108: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	35,  // 109: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	12,  // 110: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	64,  // 111: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	97,  // 112: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	97,  // 113: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	36,  // 114: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	96,  // 115: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	22,  // 116: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	67,  // 117: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	21,  // 118: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	21,  // 119: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	68,  // 120: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	98,  // 121: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	98,  // 122: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	98,  // 123: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	98,  // 124: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	86,  // 125: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 126: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 127: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	97,  // 128: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	97,  // 129: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	74,  // 130: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	22,  // 131: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	69,  // 132: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	70,  // 133: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	72,  // 134: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	97,  // 135: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	71,  // 136: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	73,  // 137: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	76,  // 138: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	97,  // 139: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	77,  // 140: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	72,  // 141: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	98,  // 142: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	32,  // 143: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	86,  // 144: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	21,  // 145: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	54,  // 146: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	19,  // 147: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	36,  // 148: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	35,  // 149: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 150: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	80,  // 151: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	33,  // 152: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	35,  // 153: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	20,  // 154: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	64,  // 155: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	97,  // 156: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	97,  // 157: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	82,  // 158: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	83,  // 159: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	35,  // 160: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	85,  // 161: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	27,  // 162: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	98,  // 163: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	164, // [164:164] is the sub-list for method output_type
+	164, // [164:164] is the sub-list for method input_type
+	164, // [164:164] is the sub-list for extension type_name
+	164, // [164:164] is the sub-list for extension extendee
+	0,   // [0:164] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -7868,7 +8563,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[35].OneofWrappers = []any{
+	file_swarmnet_v1_objects_proto_msgTypes[39].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),
 	}
 	type x struct{}
@@ -7876,8 +8571,8 @@ func file_swarmnet_v1_objects_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
-			NumEnums:      20,
-			NumMessages:   69,
+			NumEnums:      21,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
