@@ -2,6 +2,7 @@ package swarmnet
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -15,8 +16,46 @@ type Constraint struct {
 
 const labelPrefix = "node.labels."
 
-// ParseConstraint parses a value of `service create --constraint`.
-func ParseConstraint(s string) (Constraint, error) {
+// ParseConstraint parses a value of `service create --constraint`. It accepts Docker's other spellings of a key, which
+// a spec must not have: see Constraint.String.
+func ParseConstraint(s string) (Constraint, error) { return parseConstraint(s, nodeKey) }
+
+// nodeKey returns swarmnet's spelling of a key. Docker ignores the case, but for a label's name. Its engines have labels
+// of their own, and here those are the node's.
+func nodeKey(key string) string {
+	for _, prefix := range []string{labelPrefix, "engine.labels."} {
+		if len(key) > len(prefix) && strings.EqualFold(key[:len(prefix)], prefix) {
+			return labelPrefix + key[len(prefix):]
+		}
+	}
+	return strings.ToLower(key)
+}
+
+// SpreadKey returns the entry of Placement.Spread for a key in one of Docker's spellings. It is empty for node.id and
+// node.hostname, because tasks are spread over the nodes anyway.
+func SpreadKey(key string) (string, error) {
+	if key = nodeKey(strings.TrimSpace(key)); key == "node.id" || key == "node.hostname" {
+		return "", nil
+	}
+	return key, Placement{Spread: []string{key}}.validateSpread()
+}
+
+// goArch returns Go's name of a processor architecture, which nodes and images have. Docker's nodes have the kernel's.
+func goArch(name string) string {
+	switch name = strings.ToLower(name); name {
+	case "x86_64":
+		return "amd64"
+	case "aarch64":
+		return "arm64"
+	case "armv6l", "armv7l":
+		return "arm"
+	case "i386", "i686":
+		return "386"
+	}
+	return name
+}
+
+func parseConstraint(s string, spell func(key string) string) (Constraint, error) {
 	// Split at the first operator, because the value may contain another.
 	at, not := strings.Index(s, "=="), false
 	if ne := strings.Index(s, "!="); ne >= 0 && (at < 0 || ne < at) {
@@ -25,7 +64,7 @@ func ParseConstraint(s string) (Constraint, error) {
 	if at < 0 {
 		return Constraint{}, fmt.Errorf("constraint %q has neither == nor !=: write it like node.role==worker", s)
 	}
-	c := Constraint{Key: strings.TrimSpace(s[:at]), Not: not, Value: strings.TrimSpace(s[at+2:])}
+	c := Constraint{Key: spell(strings.TrimSpace(s[:at])), Not: not, Value: strings.TrimSpace(s[at+2:])}
 	switch c.Key {
 	case "node.id", "node.hostname", "node.name", "node.role", "node.platform.os", "node.platform.arch":
 	default:
@@ -39,6 +78,7 @@ func ParseConstraint(s string) (Constraint, error) {
 	return c, nil
 }
 
+// String returns the form for Placement.Constraints.
 func (c Constraint) String() string {
 	if c.Not {
 		return c.Key + "!=" + c.Value
@@ -47,7 +87,41 @@ func (c Constraint) String() string {
 }
 
 // Match reports whether a node meets the constraint.
-func (c Constraint) Match(n Node) bool { return strings.EqualFold(c.value(n), c.Value) != c.Not }
+func (c Constraint) Match(n Node) bool {
+	if c.Key == "node.platform.arch" {
+		c.Value = goArch(c.Value)
+	}
+	return strings.EqualFold(c.value(n), c.Value) != c.Not
+}
+
+// Matcher returns a function that reports whether a node meets the constraints and has one of the platforms.
+func (p Placement) Matcher() func(Node) bool {
+	var constraints []Constraint
+	for _, text := range p.Constraints {
+		if c, err := ParseConstraint(text); err == nil {
+			constraints = append(constraints, c)
+		}
+	}
+	return func(n Node) bool {
+		return p.HasPlatformOf(n) && !slices.ContainsFunc(constraints, func(c Constraint) bool { return !c.Match(n) })
+	}
+}
+
+// ValidatePlatform returns an error unless name can be an entry of Placement.Platforms.
+func ValidatePlatform(name string) error {
+	if strings.Count(name, "/") != 1 || !spelled(name, lowerCase+"/", digits+"_", 63) {
+		return fmt.Errorf("%q is not a platform: write it like linux/amd64", name)
+	}
+	return nil
+}
+
+// HasPlatformOf reports whether the node's platform is allowed.
+func (p Placement) HasPlatformOf(n Node) bool {
+	return len(p.Platforms) == 0 || slices.ContainsFunc(p.Platforms, func(platform string) bool {
+		os, arch, _ := strings.Cut(platform, "/")
+		return (os == "" || os == n.Description.OS) && (arch == "" || goArch(arch) == n.Description.Arch)
+	})
+}
 
 func (c Constraint) value(n Node) string {
 	switch c.Key {

@@ -8,8 +8,7 @@ import (
 )
 
 // The hostname, the environment, the labels and the sources of mounts of a service's tasks may contain placeholders,
-// written like those of Docker. They are not Go templates: all other text stays as it is, so that a variable can hold a
-// program's own template.
+// written like those of Docker. All other text stays as it is, so that a variable can hold a program's own template.
 const placeholders = "{{.Service.ID}}, {{.Service.Name}}, {{.Task.ID}}, {{.Task.Name}}, {{.Task.Slot}}, " +
 	"{{.Node.ID}}, {{.Node.Hostname}}, {{.Node.Platform.OS}} and {{.Node.Platform.Architecture}}"
 
@@ -41,8 +40,17 @@ func (t Task) placeholder(name string, on Node) (string, bool) {
 	return "", false
 }
 
-// expand returns the text with its placeholders replaced.
+// expand returns the result of a text's template, or else the text with its placeholders replaced.
 func (t Task) expand(text string, on Node) string {
+	if t.Spec.Templates {
+		if result, ok := t.render(text, on); ok {
+			return result
+		}
+	}
+	return t.replace(text, on)
+}
+
+func (t Task) replace(text string, on Node) string {
 	if !strings.Contains(text, "{{") {
 		return text
 	}
@@ -58,13 +66,16 @@ func (t Task) expand(text string, on Node) string {
 	return out.String()
 }
 
-func hasPlaceholder(text string) bool { return Task{}.expand(text, Node{}) != text }
+func hasPlaceholder(text string) bool { return Task{}.replace(text, Node{}) != text }
 
 // HasPlaceholder reports whether the source contains a placeholder.
 func (m Mount) HasPlaceholder() bool { return hasPlaceholder(m.Source) }
 
 // Sample returns the mount as some task of a service could get it.
 func (m Mount) Sample() Mount {
+	if isTemplate(m.Source) { // it may depend on the service's labels
+		m.Source = map[MountType]string{MountBind: "/"}[m.Type] + "sample"
+	}
 	return ServiceSpec{Name: "sample", Task: TaskSpec{Mounts: []Mount{m}}}.sampleTask().Mounts[0]
 }
 
@@ -75,8 +86,36 @@ func (t TaskSpec) HasPlaceholders() bool {
 			return true
 		}
 	}
-	return hasPlaceholder(t.Hostname) || slices.ContainsFunc(t.Env, hasPlaceholder) ||
-		slices.ContainsFunc(t.Mounts, Mount.HasPlaceholder)
+	return t.Templates || hasPlaceholder(t.Hostname) || slices.ContainsFunc(t.Env, hasPlaceholder) ||
+		slices.ContainsFunc(t.Mounts, func(m Mount) bool {
+			return m.HasPlaceholder() || m.Volume != nil && hasPlaceholder(m.Volume.Device+m.Volume.Options)
+		})
+}
+
+// mapTexts returns the spec with f applied to each text that may have placeholders.
+func (t TaskSpec) mapTexts(f func(string) string) TaskSpec {
+	t.Hostname, t.Env, t.Labels = f(t.Hostname), slices.Clone(t.Env), maps.Clone(t.Labels)
+	for i, e := range t.Env {
+		t.Env[i] = f(e)
+	}
+	for name, value := range t.Labels {
+		t.Labels[name] = f(value)
+	}
+	t.Mounts = mapMounts(t.Mounts, f)
+	return t
+}
+
+func mapMounts(all []Mount, f func(string) string) []Mount {
+	out := slices.Clone(all)
+	for i, m := range out {
+		out[i].Source = f(m.Source)
+		if m.Volume != nil {
+			v := *m.Volume
+			v.Device, v.Options = f(v.Device), f(v.Options)
+			out[i].Volume = &v
+		}
+	}
+	return out
 }
 
 // mountsOn returns the task's mounts with the placeholders replaced. A node describes itself, so its values are
@@ -85,11 +124,7 @@ func (t Task) mountsOn(n Node) []Mount {
 	for _, text := range []*string{&n.Description.Hostname, &n.Description.OS, &n.Description.Arch} {
 		*text = FitHostname(*text)
 	}
-	out := slices.Clone(t.Spec.Mounts)
-	for i, m := range out {
-		out[i].Source = t.expand(m.Source, n)
-	}
-	return out
+	return mapMounts(t.Spec.Mounts, func(text string) string { return t.expand(text, n) })
 }
 
 // HostnameOn returns the hostname of the task's spec, with the placeholders replaced for its node.
@@ -97,18 +132,11 @@ func (t Task) HostnameOn(n Node) string { return FitHostname(t.expand(t.Spec.Hos
 
 // SpecOn returns the task's spec with all placeholders replaced for its node.
 func (t Task) SpecOn(n Node) TaskSpec {
-	s := t.Spec
-	if !s.HasPlaceholders() {
-		return s
+	if !t.Spec.HasPlaceholders() {
+		return t.Spec
 	}
-	s.Hostname, s.Env, s.Labels = t.HostnameOn(n), slices.Clone(s.Env), maps.Clone(s.Labels)
-	s.Mounts = t.mountsOn(n)
-	for i, e := range s.Env {
-		s.Env[i] = t.expand(e, n)
-	}
-	for name, value := range s.Labels {
-		s.Labels[name] = t.expand(value, n)
-	}
+	s := t.Spec.mapTexts(func(text string) string { return t.expand(text, n) })
+	s.Hostname, s.Mounts = FitHostname(s.Hostname), t.mountsOn(n)
 	return s
 }
 
@@ -124,14 +152,19 @@ func FitHostname(s string) string {
 	return strings.Trim(s[:min(len(s), 63)], "-_.")
 }
 
-// sampleTask returns the spec with a hostname and mounts that a task could get, before FitHostname.
-func (s ServiceSpec) sampleTask() TaskSpec {
+// sample returns a task that the service could have, and its node.
+func (s ServiceSpec) sample() (Task, Node) {
 	id := DeriveID("sample")
 	t := Task{ID: TaskID(id), Service: ServiceID(id), ServiceName: s.Name, Node: NodeID(id), Spec: s.Task}
-	if s.Mode.HasSlots() {
+	if t.ServiceLabels = s.Labels; s.Mode.HasSlots() {
 		t.Slot = max(1, s.Replicas)
 	}
-	n := Node{Description: NodeDescription{Hostname: "node", OS: "linux", Arch: "amd64"}}
+	return t, Node{Description: NodeDescription{Hostname: "node", OS: "linux", Arch: "amd64"}}
+}
+
+// sampleTask returns the spec with a hostname and mounts that a task could get, before FitHostname.
+func (s ServiceSpec) sampleTask() TaskSpec {
+	t, n := s.sample()
 	t.Spec.Hostname, t.Spec.Mounts = t.expand(s.Task.Hostname, n), t.mountsOn(n)
 	return t.Spec
 }

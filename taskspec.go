@@ -63,7 +63,12 @@ func (t TaskSpec) Validate() error {
 		return err
 	}
 	for _, c := range t.Placement.Constraints {
-		if _, err := ParseConstraint(c); err != nil {
+		if _, err := parseConstraint(c, strings.TrimSpace); err != nil {
+			return err
+		}
+	}
+	for _, p := range t.Placement.Platforms {
+		if err := ValidatePlatform(p); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,65 @@
+package swarmnet
+
+import (
+	"strings"
+	"testing"
+)
+
+func rendered(text string) string {
+	s := ServiceSpec{Name: "web", Labels: map[string]string{"a.b": "c"}, Replicas: 3}
+	s.Task.Env = []string{"V=" + text}
+	s.Task.Templates = s.Task.UsesTemplates()
+	t, n := s.sample()
+	return strings.TrimPrefix(t.SpecOn(n).Env[0], "V=")
+}
+
+func TestTemplates(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{index .Service.Labels "a.b"}}`:                          "c",
+		`{{index .Service.Labels "none"}}{{.Task.Slot}}`:           "3",
+		`{{if eq .Task.Slot "1"}}first{{else}}other{{end}}`:        "other",
+		`{{- join "-" .Service.Name .Node.Hostname -}}`:            "web-node",
+		`{{printf "%03s" .Task.Slot}}`:                             "003",
+		`{{"{{"}} .Name }}`:                                        "{{ .Name }}",
+		`{{.Service.Name}} {{ normalize .Name }}`:                  "web {{ normalize .Name }}",
+		`{{ .Labels.x }} {{ . }}`:                                  "",
+		`{{range 1000000000000}}{{$.Task.ID}}{{end}}`:              "",
+		`{{$a := .Task.ID}}{{$a}}`:                                 "",
+		`{{define "a"}}{{.Task.ID | len}}{{end}}{{.Node.ID | js}}`: "",
+		`{{printf "%999999s" .Task.ID}}`:                           "",
+	} {
+		if want == "" {
+			want = text
+		}
+		if got := rendered(text); got != want {
+			t.Errorf("%s gives %q, want %q", text, got, want)
+		}
+	}
+	if (TaskSpec{Hostname: "{{.Task.Slot}}"}).UsesTemplates() {
+		t.Error("a placeholder needs a newer node")
+	}
+}
+
+func FuzzTemplateIsBounded(f *testing.F) {
+	f.Add(strings.Repeat(`{{with join . . .}}`, 40) + strings.Repeat("{{.}}{{end}}", 40))
+	f.Fuzz(func(t *testing.T, text string) {
+		text = "{{with .Task.ID}}" + text + "{{end}}"
+		if got := rendered(text); len(got) > 20*len(text)+maxTemplateText {
+			t.Errorf("%d bytes give %d", len(text), len(got))
+		}
+	})
+}
+
+func TestDockersSpellingsOfConstraints(t *testing.T) {
+	n := Node{Spec: NodeSpec{Labels: map[string]string{"Zone": "a"}}, Description: NodeDescription{Arch: "amd64"}}
+	for text, matches := range map[string]bool{
+		"node.platform.arch==x86_64": true, "node.platform.arch==aarch64": false, "Node.Role == worker": true,
+		"engine.labels.Zone==a": true, "node.Labels.Zone==A": true, "node.labels.zone==a": false,
+	} {
+		c, err := ParseConstraint(text)
+		stored := TaskSpec{Command: []string{"a"}, Placement: Placement{Constraints: []string{c.String()}}}
+		if err != nil || stored.Validate() != nil || stored.Placement.Matcher()(n) != matches {
+			t.Errorf("%s gives %v, %v", text, c, err)
+		}
+	}
+}
