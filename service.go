@@ -205,6 +205,9 @@ type ServiceStatus struct {
 	Problems []ServiceProblem
 }
 
+// JobFailed begins the reason of a ServiceProblem if all tasks of a job have ended for good, and some have failed.
+const JobFailed = "the job has failed"
+
 // ServiceProblem is a reason why a service has not converged. The task or the node may be empty.
 type ServiceProblem struct {
 	Reason    string

@@ -117,6 +117,19 @@ type Placement struct {
 // NodeRestarted is the TaskStatus.Err of a task that has ended together with its host.
 const NodeRestarted = "node restarted"
 
+// These messages of a task's status are read by the managers. Nodes of every version use the same words.
+const (
+	ReadyMessage        = "ready to start" // it has its image and its sandbox
+	ImageMissingMessage = "its image is missing"
+)
+
+// Succeeds reports whether the task is prepared beside an earlier task of its slot, and starts after that has ended.
+// So both may have the same host ports and reservations.
+func (t Task) Succeeds(earlier Task) bool {
+	return t.Desired == DesireReady && t.Spec.Container != nil && t.ID != earlier.ID &&
+		t.Service == earlier.Service && t.Slot == earlier.Slot && (t.Slot != 0 || t.Node == earlier.Node)
+}
+
 // TaskStatus is the observed status of a task.
 type TaskStatus struct {
 	State    TaskState

@@ -19,8 +19,10 @@ func (s ServiceSpec) Validate() error {
 		return err
 	}
 	switch {
-	case s.Mode > External:
-		return fmt.Errorf("service mode %s does not exist: replicated, global and external do", s.Mode)
+	case s.Mode > GlobalJob:
+		return fmt.Errorf("service mode %s does not exist: %s do", s.Mode, strings.Join(serviceModeNames, ", "))
+	case s.MaxConcurrent != 0 && s.Mode != ReplicatedJob:
+		return errors.New("only a replicated job takes a maximum of concurrent tasks: add --mode replicated-job")
 	case s.Mode.PerNode() && s.Replicas != 0:
 		return errors.New("a global service runs one task on every node: it takes no number of replicas")
 	case s.Mode.PerNode() && len(s.Task.Placement.Spread) > 0:
@@ -56,7 +58,7 @@ func (s ServiceSpec) Validate() error {
 	if err := s.Rollback.validate(); err != nil {
 		return err
 	}
-	if s.KeepAddresses && (!s.Mode.HasSlots() || len(s.Networks) == 0 || OnHost(s.Networks)) {
+	if s.KeepAddresses && (s.Mode != Replicated || len(s.Networks) == 0 || OnHost(s.Networks)) {
 		return errors.New("only a replicated service on an overlay network can keep its addresses")
 	}
 	if OnHost(s.Networks) && s.Task.hasNetSysctl() {

@@ -68,7 +68,8 @@ func (b *meshBuilder) addServices() {
 func (b *meshBuilder) addHostPorts() {
 	for id, t := range b.set.Tasks {
 		for _, p := range t.Ports {
-			if p.Mode != swarmnet.PublishHost || t.Desired > swarmnet.DesireDraining || t.Status.State.Terminal() {
+			waits := t.Desired == swarmnet.DesireReady && t.Spec.Container != nil // its predecessor may have the port
+			if p.Mode != swarmnet.PublishHost || waits || t.Desired > swarmnet.DesireDraining || t.Status.State.Terminal() {
 				continue
 			}
 			others := func(ep swarmnet.PeerEndpoint) bool { return ep.Task != id || ep.Node != b.set.Self }

@@ -67,7 +67,7 @@ func (s *Server) RebalanceServices(ctx context.Context,
 // toRebalance returns the services that refs name, or all that can be rebalanced.
 func toRebalance(v *state.State, refs []string) (ids []swarmnet.ServiceID, err error) {
 	for svc := range v.Services() {
-		if len(refs) == 0 && svc.Spec.Mode.HasSlots() && svc.Update.Settled() && !svc.Removing {
+		if len(refs) == 0 && svc.Spec.Mode == swarmnet.Replicated && svc.Update.Settled() && !svc.Removing {
 			ids = append(ids, svc.ID)
 		}
 	}
@@ -76,7 +76,7 @@ func toRebalance(v *state.State, refs []string) (ids []swarmnet.ServiceID, err e
 		switch {
 		case err != nil:
 			return nil, err
-		case !svc.Spec.Mode.HasSlots():
+		case svc.Spec.Mode != swarmnet.Replicated:
 			const text = "service %s is %s: only replicated ones can be rebalanced"
 			return nil, status.Errorf(codes.FailedPrecondition, text, svc.Spec.Name, svc.Spec.Mode)
 		case !svc.Update.Settled():

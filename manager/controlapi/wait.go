@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -50,7 +51,8 @@ const (
 	answerEarly = 500 * time.Millisecond
 )
 
-// WaitService returns a service when it has converged, when its update was paused, or when the time is over.
+// WaitService returns a service when it has converged, when its update was paused, when it is a job and has
+// failed, or when the time is over.
 func (s *Server) WaitService(ctx context.Context, req *pb.WaitServiceRequest) (*pb.Service, error) {
 	over, cancel := ctx, context.CancelFunc(func() {})
 	if deadline, ok := ctx.Deadline(); ok {
@@ -75,7 +77,10 @@ func (s *Server) WaitService(ctx context.Context, req *pb.WaitServiceRequest) (*
 	for {
 		m := serviceToProto(v)(svc)
 		paused := svc.Update.State == swarmnet.UpdatePaused || svc.Update.State == swarmnet.UpdateRollbackPaused
-		if m.GetStatus().GetConverged() || paused || over.Err() != nil {
+		failed := slices.ContainsFunc(m.GetStatus().GetProblems(), func(p *pb.ServiceProblem) bool {
+			return strings.HasPrefix(p.GetReason(), swarmnet.JobFailed)
+		})
+		if m.GetStatus().GetConverged() || paused || failed || over.Err() != nil {
 			return m, ctx.Err()
 		}
 		changed := s.b.Changed()

@@ -59,7 +59,9 @@ func (s *service) downFirst(slots []*slot) []*slot {
 	return append(down, up...)
 }
 
-func (s *service) updating() bool {
+func (s *service) updating() bool { return updating(&s.Service) }
+
+func updating(s *swarmnet.Service) bool {
 	return s.Update.State == swarmnet.UpdateRunning || s.Update.State == swarmnet.UpdateRollingBack
 }
 

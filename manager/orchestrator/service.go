@@ -2,6 +2,7 @@ package orchestrator
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strconv"
 	"time"
@@ -53,19 +54,28 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		}
 		return
 	}
-	all := s.slots()
+	all := slotsOf(p.d.View().TasksByService(id))
 	if v.Removing {
 		s.remove(all)
 		return
 	}
 	var slots []*slot
-	if v.Spec.Mode.PerNode() {
+	switch {
+	case v.Spec.Mode.PerNode():
 		slots = s.followNodes(all)
-	} else {
+	case v.Spec.Mode.IsJob():
+		slots = s.numbered(all)
+	default:
 		slots = s.scale(all)
 	}
 	for _, sl := range slots {
 		s.giveUpLost(sl, false)
+	}
+	if v.Spec.Mode.IsJob() {
+		s.runJob(slots)
+		s.endDrained(all)
+		s.trim(all)
+		return
 	}
 	s.roll = s.rollout(slots)
 	for _, sl := range s.downFirst(slots) {
@@ -78,11 +88,11 @@ func (p *planner) service(id swarmnet.ServiceID) {
 	s.trim(all)
 }
 
-// slots groups the tasks of the service by slot.
-func (s *service) slots() []*slot {
+// slotsOf groups the tasks of a service by slot. They come in the order of state.TasksByService.
+func slotsOf(tasks iter.Seq[swarmnet.Task]) []*slot {
 	var out []*slot
 	byNode := map[swarmnet.NodeID]*slot{}
-	for t := range s.d.View().TasksByService(s.ID) {
+	for t := range tasks {
 		var sl *slot
 		switch {
 		case t.Slot == 0:
@@ -228,28 +238,18 @@ func (s *service) followNodes(slots []*slot) []*slot {
 	for _, sl := range slots {
 		byNode[sl.node] = sl
 	}
-	var constraints []swarmnet.Constraint
-	for _, c := range s.Spec.Task.Placement.Constraints {
-		if c, err := swarmnet.ParseConstraint(c); err == nil {
-			constraints = append(constraints, c)
-		}
-	}
+	matches := s.Spec.Task.Placement.Matcher()
 	var out []*slot
 	for n := range s.d.View().Nodes() {
 		sl := byNode[n.ID]
 		has := sl != nil && sl.hasCurrent()
-		keep := !empties(n)
+		keep := !empties(n) && matches(n)
 		may := keep && n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
-		for _, c := range constraints {
-			if !c.Match(n) {
-				may, keep = false, false
-			}
-		}
 		if n.Status.State == swarmnet.NodeDown && n.Spec.Availability != swarmnet.AvailabilityDrain {
 			delete(byNode, n.ID) // its task stays, and is replaced only if the node returns without it
 			continue
 		}
-		if !(may || has && keep) {
+		if !(may || has && keep || s.succeeded(sl)) {
 			continue
 		}
 		delete(byNode, n.ID)

@@ -38,8 +38,8 @@ func (s *service) reconcile(sl *slot) {
 	switch {
 	case best != nil:
 		s.maintain(sl, *best)
-		if len(olds) > 0 && (s.roll.order == swarmnet.StopFirst || s.serves(*best)) {
-			for _, t := range olds {
+		for _, t := range olds {
+			if s.relieves(*best, t) {
 				s.stop(t)
 			}
 		}
@@ -49,6 +49,30 @@ func (s *service) reconcile(sl *slot) {
 		s.roll.spend()
 		s.create(sl, s.first(sl), time.Time{})
 	}
+}
+
+// relieves reports whether an old task may stop now, because next takes its place.
+func (s *service) relieves(next, old swarmnet.Task) bool {
+	switch {
+	case s.roll.order == swarmnet.StartFirst:
+		return s.serves(next)
+	case !s.stays(old) || next.Desired > swarmnet.DesireReady && !next.Status.State.Terminal():
+		return true
+	case next.Status.State == swarmnet.TaskNew:
+		return next.Status.Message != "" // it needs the addresses of the old one
+	}
+	return next.Status.State == swarmnet.TaskPreparing && next.Status.Message == swarmnet.ReadyMessage &&
+		s.reached(next.NotBefore)
+}
+
+// stays reports whether an old task goes on serving when it gets a successor: until that serves, or has its image.
+func (s *service) stays(old swarmnet.Task) bool {
+	if old.Status.State != swarmnet.TaskRunning || s.lost(old) {
+		return false
+	}
+	n, _ := s.d.View().Node(old.Node)
+	return s.roll.order == swarmnet.StartFirst && !empties(n) ||
+		s.Spec.Task.Container != nil && s.d.View().Prepares(n) && !empties(n)
 }
 
 // first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
@@ -80,7 +104,8 @@ func (s *service) blocks(t swarmnet.Task) bool {
 func (s *service) maintain(sl *slot, t swarmnet.Task) {
 	switch {
 	case t.Status.State.Terminal():
-		if at, ok := s.restart(sl, t); ok {
+		// A successor would pull at once, although it may not start yet.
+		if at, ok := s.restart(sl, t); ok && (!lacksImage(t) || s.reached(at)) {
 			s.replaceTask(sl, t, at)
 		}
 	case s.drained(t):
@@ -115,40 +140,6 @@ func empties(n swarmnet.Node) bool {
 	return n.Spec.Availability == swarmnet.AvailabilityDrain || n.Status.Stopping == swarmnet.StopsHost
 }
 
-// restart reports whether a task that has ended gets a successor, and from which time on.
-func (s *service) restart(sl *slot, t swarmnet.Task) (time.Time, bool) {
-	policy := t.Spec.Restart
-	switch {
-	case policy.Condition == swarmnet.RestartNone,
-		policy.Condition == swarmnet.RestartOnFailure && t.Status.State == swarmnet.TaskComplete:
-		return time.Time{}, false
-	case endedWithNode(t):
-		return time.Time{}, true // the task itself did not fail
-	}
-	if policy.MaxAttempts > 0 {
-		var ended uint32
-		for _, o := range sl.tasks {
-			switch st := o.Status.State; {
-			case o.SpecVersion != t.SpecVersion || !st.Terminal():
-				continue
-			case endedWithNode(o) || st == swarmnet.TaskShutdown:
-				continue // it did not end by itself
-			}
-			if policy.Window == 0 || o.Meta.UpdatedAt.Add(policy.Window).After(s.now) {
-				ended++
-			}
-		}
-		if ended > policy.MaxAttempts {
-			return time.Time{}, false
-		}
-	}
-	return t.Meta.UpdatedAt.Add(policy.Delay), true
-}
-
-func endedWithNode(t swarmnet.Task) bool {
-	return t.Status.State == swarmnet.TaskOrphaned || t.Status.Err == swarmnet.NodeRestarted
-}
-
 // replaceOld handles a slot in which all tasks have an older spec. If the last task has ended and must be restarted,
 // its successor gets the new spec. A running task is replaced when the rollout reaches the slot.
 func (s *service) replaceOld(sl *slot, olds []swarmnet.Task) {
@@ -156,23 +147,28 @@ func (s *service) replaceOld(sl *slot, olds []swarmnet.Task) {
 	var at time.Time
 	must := !last.Status.State.Terminal() && s.drained(last)
 	if last.Status.State.Terminal() {
-		at, must = s.restart(sl, last)
+		if at, must = s.restart(sl, last); lacksImage(last) {
+			at = time.Time{} // the new spec may have another image
+		}
+	}
+	leave := func(tasks []swarmnet.Task) {
+		for _, t := range tasks {
+			if !s.stays(t) {
+				s.stop(t)
+			}
+		}
 	}
 	switch {
 	case must:
 		s.roll.spend()
-		for _, t := range olds[:len(olds)-1] {
-			s.stop(t)
-		}
+		leave(olds[:len(olds)-1])
 		s.replaceTask(sl, last, at)
 	case !s.roll.take():
 		s.maintain(sl, last)
 	case s.roll.order == swarmnet.StartFirst && last.Status.State == swarmnet.TaskRunning && !s.lost(last):
 		s.create(sl, swarmnet.DesireRunning, time.Time{})
 	default:
-		for _, t := range olds {
-			s.stop(t)
-		}
+		leave(olds)
 		s.create(sl, s.first(sl), time.Time{})
 	}
 }
@@ -187,6 +183,9 @@ type upToDateKey struct {
 // upToDate reports whether a task matches the current spec. This is also the case if it was created from an older spec
 // that leads to the same tasks.
 func (s *service) upToDate(t swarmnet.Task) bool {
+	if s.Spec.Mode.IsJob() {
+		return ofRun(&s.Service, t)
+	}
 	if t.Displaced || t.SpecVersion == s.SpecVersion {
 		return !t.Displaced
 	}

@@ -12,6 +12,8 @@ import (
 // maxProblems limits the problems in a status, because a service may have many thousand tasks.
 const maxProblems = 20
 
+const noNode = "no connected node may run it: see its constraints and the nodes' availability"
+
 // convergence computes the status of a service.
 type convergence struct {
 	swarmnet.Service
@@ -52,7 +54,10 @@ func status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node, en
 
 // countTasks reports whether exactly the desired tasks run, all with the current spec.
 func (c *convergence) countTasks() (done bool) {
-	updating := c.Update.State == swarmnet.UpdateRunning || c.Update.State == swarmnet.UpdateRollingBack
+	if c.Spec.Mode.IsJob() {
+		return c.countJob()
+	}
+	updating := updating(&c.Service)
 	desired := map[swarmnet.NodeID]bool{} // nodes with a task of a global service
 	for _, t := range c.tasks {
 		if t.Desired > swarmnet.DesireRunning || c.down[t.Node] && !t.Standalone() {
@@ -82,7 +87,7 @@ func (c *convergence) countTasks() (done bool) {
 		c.problem(swarmnet.ServiceProblem{Reason: c.Update.Message, Failed: true})
 	}
 	if c.Spec.Mode.PerNode() && c.out.Desired == 0 {
-		c.problem(swarmnet.ServiceProblem{Reason: "no connected node may run it: see its constraints and the nodes' availability"})
+		c.problem(swarmnet.ServiceProblem{Reason: noNode})
 		return false
 	}
 	c.findTaskProblems(updating)
@@ -91,7 +96,10 @@ func (c *convergence) countTasks() (done bool) {
 
 // updated reports whether the rollout no longer replaces a task.
 func (c *convergence) updated(t swarmnet.Task) bool {
-	if c.Update.Message == state.Rebalancing {
+	switch {
+	case c.Spec.Mode.IsJob():
+		return ofRun(&c.Service, t)
+	case c.Update.Message == state.Rebalancing:
 		return !t.Displaced
 	}
 	return rolled(&c.Service, t)
@@ -139,14 +147,14 @@ func (c *convergence) findTaskProblems(updating bool) {
 			c.taskProblem(l, l.WhyLost(c.names[l.Node]), true)
 			continue
 		}
-		if t.Status.State == swarmnet.TaskRunning {
+		if st := t.Status.State; st == swarmnet.TaskRunning || st == swarmnet.TaskComplete && c.Spec.Mode.IsJob() {
 			continue
 		}
 		f, hasFailed := failed[p]
 		switch {
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
 			c.taskProblem(t, t.Status.Message, t.Status.Message != swarmnet.AwaitsAddresses)
-		case hasFailed:
+		case hasFailed && !strings.HasPrefix(t.Status.Message, swarmnet.PullingMessage):
 			c.taskProblem(f, f.Status.Err, true)
 		default:
 			c.taskProblem(t, cmp.Or(t.Status.Message, "the task is "+t.Status.State.String()), t.Status.State.Terminal())

@@ -154,6 +154,12 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			}
 			spec.Task.Mounts, spec.Task.Command = []swarmnet.Mount{m}, nil
 			spec.Task.Container = &swarmnet.Container{Image: "db"}
+		case "image":
+			spec.Task.Container, spec.Task.Command = &swarmnet.Container{Image: vals[0]}, nil
+		case "platform":
+			spec.Task.Placement.Platforms = vals
+		case "max-concurrent":
+			spec.MaxConcurrent = uint32(number)
 		case "env":
 			spec.Task.Env = []string{"V=" + vals[0]}
 		case "on-node-loss":
@@ -252,10 +258,18 @@ func (c *cluster) show(verb, name string) []string {
 				}
 				lines = append(lines, c.task(t))
 			}
-			if v.Spec.Mode == swarmnet.Global {
+			if v.Spec.Mode.PerNode() {
 				slices.Sort(lines)
 			}
 			out = append(out, lines...)
+		}
+	case "status":
+		v, _ := c.s.FindService(name)
+		st := orchestrator.Status(v, slices.Collect(c.s.TasksByService(v.ID)), slices.Collect(c.s.Nodes()))
+		out = append(out, fmt.Sprintf("converged=%t running=%d completed=%d of %d", st.Converged, st.Running,
+			st.Completed, st.Desired))
+		for _, p := range st.Problems {
+			out = append(out, p.Reason)
 		}
 	case "waiting":
 		out = append(out, orchestrator.Waiting(c.s)...)

@@ -153,8 +153,18 @@ func (c *cluster) agents() bool {
 			case swarmnet.DesireShutdown, swarmnet.DesireRemove:
 				want = swarmnet.TaskShutdown
 			}
-			if want > t.Status.State {
-				cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: n.ID, Epoch: n.Epoch, Status: swarmnet.TaskStatus{State: want, At: c.now}})
+			status := swarmnet.TaskStatus{State: want, At: c.now}
+			switch image := t.Spec.Image(); { // the name of an image says how its pull goes
+			case want == swarmnet.TaskShutdown:
+			case image == "slow" && t.Status.Message != swarmnet.ReadyMessage && t.Status.State < swarmnet.TaskRunning:
+				status.State = swarmnet.TaskPreparing
+			case image == "missing" || image == "missing-on-"+n.Name():
+				status.State, status.Message = swarmnet.TaskRejected, swarmnet.ImageMissingMessage
+			case want == swarmnet.TaskPreparing && image != "":
+				status.Message = swarmnet.ReadyMessage
+			}
+			if status.State > t.Status.State && !t.Status.State.Terminal() {
+				cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: n.ID, Epoch: n.Epoch, Status: status})
 			}
 		}
 	}
@@ -419,13 +429,22 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		id := swarmnet.DeriveID("service", name, strconv.Itoa(c.n))
 		return []state.Command{state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(id), Spec: spec}}}, err
 	case "task report":
+		for t := range c.s.Tasks() { // SERVICE.NODE names the task of a global service
+			if n, _ := c.s.Node(t.Node); t.Slot == 0 && t.Wanted() && name == t.ServiceName+"."+n.Name() {
+				name = string(t.ID)
+			}
+		}
 		t, r := c.s.FindTask(name)
 		if r != nil {
 			return nil, r
 		}
 		st, err := swarmnet.ParseTaskState(words[1])
 		n, _ := c.s.Node(t.Node)
-		return []state.Command{state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: swarmnet.TaskStatus{State: st, At: c.now}}}, err
+		status := swarmnet.TaskStatus{State: st, At: c.now}
+		if has("ready") {
+			status.Message = swarmnet.ReadyMessage
+		}
+		return []state.Command{state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status}}, err
 	}
 	if verb == "attach" || verb == "detach" || verb == "drain" {
 		cmd, err := c.attach(verb, name, args)

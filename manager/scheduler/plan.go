@@ -69,7 +69,9 @@ type group struct {
 	load  Load
 	// homes counts the pinned slots whose data a node has, also those that have no task there now.
 	homes map[swarmnet.NodeID]uint32
-	stuck string // the reason why the last task could not be placed; it still holds for the others
+	// failures weighs the recent failures of such tasks on each node.
+	failures map[swarmnet.NodeID]int
+	stuck    string // the reason why the last task could not be placed; it still holds for the others
 }
 
 func (p *planner) group(t swarmnet.Task) *group {
@@ -79,17 +81,14 @@ func (p *planner) group(t swarmnet.Task) *group {
 	}
 	g := &group{load: NewLoad(t.Spec.Placement, p.nodes)}
 	p.groups[k] = g
-	var constraints []swarmnet.Constraint
-	for _, c := range t.Spec.Placement.Constraints {
-		if c, err := swarmnet.ParseConstraint(c); err == nil {
-			constraints = append(constraints, c)
-		}
-	}
+	matches := t.Spec.Placement.Matcher()
 	for _, n := range p.nodes {
-		if matches(constraints, n) {
+		if matches(n) {
 			g.match = append(g.match, n)
 		}
 	}
+	tasks := slices.Collect(p.d.View().TasksByService(t.Service))
+	g.failures = failures(tasks, t.SpecVersion, p.d.Now())
 	if t.Spec.Pinned() {
 		g.homes = map[swarmnet.NodeID]uint32{}
 		for sl := range p.d.View().Slots(t.Service) {
@@ -98,25 +97,29 @@ func (p *planner) group(t swarmnet.Task) *group {
 		}
 		return g
 	}
-	for o := range p.d.View().TasksByService(t.Service) {
-		if o.Wanted() && o.Node != "" && !p.d.View().Lost(o) {
+	for i, o := range tasks {
+		if o.Wanted() && o.Node != "" && !p.d.View().Lost(o) && !leaves(tasks[i:]) {
 			g.load.Add(o.Node, 1)
 		}
 	}
 	return g
 }
 
-func matches(constraints []swarmnet.Constraint, n swarmnet.Node) bool {
-	for _, c := range constraints {
-		if !c.Match(n) {
-			return false
+// leaves reports whether the first task has a successor among the others, which follow it by slot and age.
+func leaves(tasks []swarmnet.Task) bool {
+	for _, t := range tasks[1:] {
+		if t.Slot != tasks[0].Slot || t.Slot == 0 {
+			break
+		}
+		if t.Wanted() && t.Succeeds(tasks[0]) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // place assigns a task to the zone and node with the fewest tasks of the same service. Among several, it takes the
-// node with the fewest tasks in total.
+// node with the fewest tasks in total. Nodes where such tasks fail come last.
 func (p *planner) place(t swarmnet.Task) {
 	g := p.group(t)
 	if t.Node != "" {
@@ -160,6 +163,9 @@ func (p *planner) assign(t swarmnet.Task, node swarmnet.NodeID) bool {
 }
 
 func (p *planner) before(g *group, a, b *swarmnet.Node) bool {
+	if x, y := g.failures[a.ID]/shunned, g.failures[b.ID]/shunned; x != y {
+		return x < y
+	}
 	if c := g.load.Compare(a.ID, b.ID); c != 0 {
 		return c < 0
 	}

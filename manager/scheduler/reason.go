@@ -11,7 +11,14 @@ import (
 // reason explains why no node can take a task. It lists each reason with the number of nodes that it excludes.
 func (p *planner) reason(t swarmnet.Task, g *group) string {
 	count := map[string]int{}
-	if n := len(p.nodes) - len(g.match); n > 0 {
+	others := 0
+	for _, n := range p.nodes {
+		if !t.Spec.Placement.HasPlatformOf(n) {
+			others++
+			count["its image is only for "+strings.Join(t.Spec.Placement.Platforms, ", ")]++
+		}
+	}
+	if n := len(p.nodes) - len(g.match) - others; n > 0 {
 		count["do not meet its constraints ("+strings.Join(t.Spec.Placement.Constraints, ", ")+")"] = n
 	}
 	for _, n := range g.match {

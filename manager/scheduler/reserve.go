@@ -16,6 +16,14 @@ func (p *planner) unfit(t swarmnet.Task, n swarmnet.Node) string {
 		return why
 	}
 	wants, reserved, has := t.Spec.Resources.Reservations, p.reserved[n.ID], n.Description.Resources
+	if wants != (swarmnet.Resources{}) && p.d.View().Prepares(n) {
+		for o := range p.d.View().TasksBySlot(t.Service, t.Slot) {
+			if o.Node == n.ID && t.Succeeds(o) && o.Status.State >= swarmnet.TaskAssigned && !o.Status.State.Terminal() {
+				reserved.NanoCPUs -= o.Spec.Resources.Reservations.NanoCPUs
+				reserved.MemoryBytes -= o.Spec.Resources.Reservations.MemoryBytes
+			}
+		}
+	}
 	switch {
 	case wants.NanoCPUs > 0 && reserved.NanoCPUs+wants.NanoCPUs > has.NanoCPUs:
 		return "it has too little CPU left to reserve"

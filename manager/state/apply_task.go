@@ -51,7 +51,9 @@ func (c CreateTask) apply(x *tx) *Rejection {
 	if x.s.Level() >= swarmnet.SlotLevel && len(t.Spec.Command) == 0 && t.Spec.Container == nil {
 		t.Spec, t.Networks = v.Spec.Task, v.Spec.Networks
 	}
-	t.Spec = shared(t, v)
+	if t.Spec = shared(t, v); t.Spec.Templates {
+		t.ServiceLabels = v.Spec.Labels
+	}
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskNew, At: x.m.At}
 	put(x, t)
 	x.result.ID = string(t.ID)
@@ -191,12 +193,13 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 			return "it cannot limit " + c + ", see `swarmnet doctor` there"
 		}
 	}
+	shares := func(o swarmnet.Task) bool { return o.ID == t.ID || s.Prepares(n) && t.Succeeds(o) }
 	if limit := t.Spec.Placement.MaxPerNode; limit > 0 {
 		var here uint32
 		succeeds := s.Level() >= swarmnet.SlotLevel && t.Spec.HasData() // it can only take the place of its predecessor
 		for k := range s.index[byTaskNode].prefix(join(n.ID, t.Service) + sep) {
 			o, ok := s.Task(swarmnet.TaskID(lastPart(k)))
-			if ok && o.ID != t.ID && o.Wanted() && !(succeeds && o.Slot == t.Slot) {
+			if ok && !shares(o) && o.Wanted() && !(succeeds && o.Slot == t.Slot) {
 				here++
 			}
 		}
@@ -205,19 +208,25 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 		}
 	}
 	for _, p := range t.Ports {
-		if p.Mode == swarmnet.PublishHost && s.hostPortTaken(n.ID, p, t.ID) {
+		if p.Mode == swarmnet.PublishHost && s.hostPortTaken(n.ID, p, shares) {
 			return "host port " + p.String() + " is taken"
 		}
 	}
 	return ""
 }
 
-func (s *State) hostPortTaken(n swarmnet.NodeID, p swarmnet.PortSpec, except swarmnet.TaskID) bool {
+// Prepares reports whether a node can prepare a task while the one that it succeeds still runs there.
+func (s *State) Prepares(n swarmnet.Node) bool {
+	return min(s.Level(), n.Description.FeatureLevel) >= swarmnet.SlotLevel
+}
+
+func (s *State) hostPortTaken(n swarmnet.NodeID, p swarmnet.PortSpec, except func(swarmnet.Task) bool) bool {
 	prefix := string(n) + sep + portKey(p.Protocol, p.Published)
 	wild := hostKey(p.HostIP) == wildHost
 	for k := range s.index[byHostPort].prefix(prefix) {
 		host := k[len(prefix) : len(prefix)+16]
-		if lastPart(k) != string(except) && (wild || host == wildHost || host == hostKey(p.HostIP)) {
+		holder, _ := s.Task(swarmnet.TaskID(lastPart(k)))
+		if !except(holder) && (wild || host == wildHost || host == hostKey(p.HostIP)) {
 			return true
 		}
 	}

@@ -1,0 +1,116 @@
+package orchestrator
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// A job has slots like any service, and each keeps its last task. A change that would replace tasks begins a new run.
+// There is no rollout, because going back would repeat an old run.
+
+// ofRun reports whether a task belongs to a job's present run.
+func ofRun(s *swarmnet.Service, t swarmnet.Task) bool { return t.SpecVersion >= s.Update.SpecVersion }
+
+// numbered returns the slots 1 to Replicas, and clears the others.
+func (s *service) numbered(all []*slot) []*slot {
+	out := make([]*slot, s.Spec.Replicas)
+	for _, sl := range all {
+		if sl.number > s.Spec.Replicas {
+			s.clear(sl)
+		} else {
+			out[sl.number-1] = sl
+		}
+	}
+	for i := range out {
+		out[i] = cmp.Or(out[i], &slot{number: uint32(i + 1)})
+	}
+	return out
+}
+
+// succeeded reports whether a slot of a job has done its part of the present run.
+func (s *service) succeeded(sl *slot) bool {
+	return s.Spec.Mode.IsJob() && sl != nil && slices.ContainsFunc(sl.current(), func(t swarmnet.Task) bool {
+		return t.Status.State == swarmnet.TaskComplete && ofRun(&s.Service, t)
+	})
+}
+
+// runJob stops the tasks of earlier runs, and starts as many slots as may work at the same time.
+func (s *service) runJob(slots []*slot) {
+	s.roll = &rollout{}
+	free := int(cmp.Or(s.Spec.MaxConcurrent, uint32(len(slots))))
+	for _, sl := range slots {
+		for i, t := range sl.tasks {
+			if t.Desired <= swarmnet.DesireRunning && !ofRun(&s.Service, t) && !s.d.Full() {
+				s.stop(t)
+				sl.tasks[i], _ = s.d.View().Task(t.ID)
+			}
+		}
+		if s.works(sl) {
+			free--
+		}
+	}
+	for _, sl := range slots {
+		switch {
+		case sl.frozen || s.d.Full():
+		case sl.hasCurrent() || s.works(sl):
+			s.reconcile(sl)
+		case free > 0:
+			free--
+			s.reconcile(sl)
+		}
+	}
+	if s.updating() && !s.d.Full() {
+		status := s.Update
+		status.State, status.Message, status.Completed = swarmnet.UpdateCompleted, "the job runs again", s.now
+		s.d.Do(state.SetUpdateStatus{ID: s.ID, Version: s.SpecVersion, Status: status})
+	}
+}
+
+// works reports whether a slot has a task that has not ended, or one that will be restarted.
+func (s *service) works(sl *slot) bool {
+	return slices.ContainsFunc(sl.tasks, func(t swarmnet.Task) bool {
+		return !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning && restarts(&s.Service, sl.tasks, t, s.now)
+	})
+}
+
+// countJob reports whether every slot of a job has succeeded. If the others have failed for good, the problems say so.
+func (c *convergence) countJob() (done bool) {
+	var failed []swarmnet.Task
+	places := 0
+	for _, sl := range slotsOf(slices.Values(c.tasks)) {
+		current := sl.current()
+		if len(current) == 0 || sl.number > c.Spec.Replicas {
+			continue
+		}
+		t := current[len(current)-1]
+		if sl.number == 0 && c.down[t.Node] && !ofRun(&c.Service, t) {
+			continue
+		}
+		switch places++; {
+		case !ofRun(&c.Service, t):
+		case t.Status.State == swarmnet.TaskRunning && !c.down[t.Node]:
+			c.out.Running++
+		case t.Status.State == swarmnet.TaskComplete:
+			c.out.Completed++
+		case t.Status.State.Terminal() && !restarts(&c.Service, sl.tasks, t, t.Meta.UpdatedAt):
+			failed = append(failed, t)
+		}
+	}
+	if c.out.Updated, c.out.Desired = c.out.Running, c.Spec.Replicas; c.Spec.Mode.PerNode() {
+		if c.out.Desired = uint32(places); places == 0 {
+			c.problem(swarmnet.ServiceProblem{Reason: noNode})
+			return false
+		}
+	}
+	if c.out.Completed+uint32(len(failed)) < c.out.Desired {
+		c.findTaskProblems(true)
+		return false
+	}
+	for _, t := range failed {
+		c.taskProblem(t, swarmnet.JobFailed+": "+cmp.Or(t.Status.Err, "its task is "+t.Status.State.String()), true)
+	}
+	return len(failed) == 0 && !updating(&c.Service)
+}

@@ -1,0 +1,65 @@
+package orchestrator
+
+import (
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// These bound the pause after a task that did not get its image. It doubles with each such task of a slot.
+const (
+	leastPullPause = 2 * time.Second
+	mostPullPause  = 5 * time.Minute
+)
+
+// restart reports whether a task that has ended gets a successor, and from which time on.
+func (s *service) restart(sl *slot, t swarmnet.Task) (time.Time, bool) {
+	switch {
+	case !restarts(&s.Service, sl.tasks, t, s.now):
+		return time.Time{}, false
+	case endedWithNode(t):
+		return time.Time{}, true // the task itself did not fail
+	case !lacksImage(t):
+		return t.Meta.UpdatedAt.Add(t.Spec.Restart.Delay), true
+	}
+	pause := max(leastPullPause, t.Spec.Restart.Delay)
+	for _, o := range sl.tasks {
+		if o.ID != t.ID && o.SpecVersion == t.SpecVersion && lacksImage(o) && pause < mostPullPause {
+			pause *= 2
+		}
+	}
+	return t.Meta.UpdatedAt.Add(max(t.Spec.Restart.Delay, min(pause, mostPullPause))), true
+}
+
+// restarts reports whether the policy gives a successor to t, which has ended. slot has all tasks of its slot.
+func restarts(s *swarmnet.Service, slot []swarmnet.Task, t swarmnet.Task, now time.Time) bool {
+	policy := t.Spec.Restart
+	onlyFailed := policy.Condition == swarmnet.RestartOnFailure || s.Spec.Mode.IsJob()
+	switch {
+	case policy.Condition == swarmnet.RestartNone, onlyFailed && t.Status.State == swarmnet.TaskComplete:
+		return false
+	case endedWithNode(t), policy.MaxAttempts == 0:
+		return true
+	}
+	var ended uint32
+	for _, o := range slot {
+		switch st := o.Status.State; {
+		case o.SpecVersion != t.SpecVersion || !st.Terminal():
+			continue
+		case endedWithNode(o) || st == swarmnet.TaskShutdown:
+			continue // it did not end by itself
+		}
+		if policy.Window == 0 || o.Meta.UpdatedAt.Add(policy.Window).After(now) {
+			ended++
+		}
+	}
+	return ended <= policy.MaxAttempts
+}
+
+func endedWithNode(t swarmnet.Task) bool {
+	return t.Status.State == swarmnet.TaskOrphaned || t.Status.Err == swarmnet.NodeRestarted
+}
+
+func lacksImage(t swarmnet.Task) bool {
+	return t.Status.State == swarmnet.TaskRejected && t.Status.Message == swarmnet.ImageMissingMessage
+}
