@@ -70,7 +70,9 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.RunDir, "run-dir", "/run/swarmnet", "directory for runtime files")
 	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
 	fl.StringSliceVar(&f.c.InsecureRegistries, "insecure-registry", nil,
-		"HOST[:PORT] of a registry that may be asked without TLS; repeatable")
+		"HOST[:PORT] of a registry that may be asked without TLS or with any certificate; repeatable")
+	fl.StringSliceVar(&f.c.RegistryMirrors, "registry-mirror", nil,
+		"[REGISTRY=]URL of a mirror that is asked first; without REGISTRY, of Docker Hub; repeatable")
 	fl.StringVar(&f.c.SocketPath, "socket", "", "socket of the local API (default RUN-DIR/swarmnet.sock)")
 	fl.StringVar(&f.c.SocketGroup, "socket-group", "",
 		"name or number of a group that may use the socket; its members can become root (default: none)")

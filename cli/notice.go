@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -57,7 +58,7 @@ func (n *notices) intercept(ctx context.Context, method string, req, reply any, 
 func (n *notices) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
 	open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := open(ctx, desc, cc, method, opts...)
-	if err != nil || strings.HasPrefix(method, "/"+pb.Local_ServiceDesc.ServiceName+"/") {
+	if err != nil || ofDaemon(method) {
 		return stream, err
 	}
 	return watchedStream{stream, n.whenSlow(func() {
@@ -107,6 +108,12 @@ func (n *notices) print(text string) {
 
 const awaitedManagers = "the managers to answer: more than half of them must be up and connected"
 
+// ofDaemon reports whether the node's daemon answers a method by itself.
+func ofDaemon(method string) bool {
+	service := strings.Trim(path.Dir(method), "/")
+	return service == pb.Local_ServiceDesc.ServiceName || service == pb.Images_ServiceDesc.ServiceName
+}
+
 // awaited returns the cause for which a request may take long.
 func awaited(method string, req any) string {
 	const needsManagers = ": a network of the cluster needs an answer of the managers"
@@ -128,6 +135,8 @@ func awaited(method string, req any) string {
 			cmp.Or(r.GetAdvertiseAddr(), "the daemon's --advertise-addr"))
 	case *pb.JoinClusterRequest:
 		return "a manager at " + strings.Join(r.GetRemotes(), ", ") + " to admit this node"
+	case *pb.ImageRequest:
+		return "the registry to answer for " + r.GetImage()
 	case *pb.UnlockRequest:
 		return "the key to be checked, and the manager to read its data"
 	case *pb.LeaveRequest:
@@ -142,7 +151,7 @@ func awaited(method string, req any) string {
 		return "the last tasks on the network to stop"
 	case method == pb.Control_DiffNode_FullMethodName:
 		return "the managers and the node to answer"
-	case !strings.HasPrefix(method, "/"+pb.Local_ServiceDesc.ServiceName+"/"):
+	case !ofDaemon(method):
 		return awaitedManagers
 	}
 	return "the daemon to answer"

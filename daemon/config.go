@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
@@ -54,9 +55,11 @@ type Config struct {
 	ResolvConf string // default /etc/resolv.conf
 	Hostname   string // default: the host's
 	// Containerd is the socket of containerd; empty: none is used.
-	// InsecureRegistries may be asked without TLS, as HOST[:PORT].
+	// InsecureRegistries may be asked without TLS or with any certificate, as HOST[:PORT].
 	Containerd         string
 	InsecureRegistries []string
+	// RegistryMirrors are asked before a registry. See containerd.ParseMirror.
+	RegistryMirrors []string
 	// Privileges and Ulimits are the defaults for workloads.
 	Privileges swarmnet.Privileges
 	Ulimits    []swarmnet.Ulimit
@@ -99,6 +102,11 @@ func (c Config) withDefaults() (Config, error) {
 	set(&c.HostFirewall, "auto")
 	if c.HostFirewall != "auto" && c.HostFirewall != FirewallOff {
 		return c, fmt.Errorf("--host-firewall %q: auto or off is wanted", c.HostFirewall)
+	}
+	for _, mirror := range c.RegistryMirrors {
+		if _, _, err := containerd.ParseMirror(mirror); err != nil {
+			return c, fmt.Errorf("--registry-mirror: %w", err)
+		}
 	}
 	set(&c.DockerSocket, "auto")
 	switch {

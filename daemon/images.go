@@ -68,8 +68,13 @@ func (s imagesServer) ResolveImage(ctx context.Context, req *pb.ImageRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	digest, warning, err := s.d.containers.Resolve(ctx, ref, policy)
-	return &pb.ResolveImageResponse{Digest: digest, Warning: warning}, imageError(err)
+	ctx = executor.WithLogin(ctx, wire.LoginFromProto(req.GetLogin()))
+	out := &pb.ResolveImageResponse{}
+	if out.Digest, out.Warning, err = s.d.containers.Resolve(ctx, ref, policy); out.Digest != "" {
+		ref.Digest = out.Digest
+		out.Platforms = s.d.containers.Platforms(ctx, ref, policy)
+	}
+	return out, imageError(err)
 }
 
 func (s imagesServer) PullImage(req *pb.ImageRequest, stream pb.Images_PullImageServer) error {

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -12,8 +13,11 @@ import (
 	"github.com/swarmnet/swarmnet/agent/task"
 )
 
-// progressInterval is the least time between two reports of a pull, because the managers store each.
-const progressInterval = 2 * time.Second
+const (
+	// progressInterval is the least time between two reports of a pull, because the managers store each.
+	progressInterval = 2 * time.Second
+	pullAttempts     = 5
+)
 
 // Images provides the images of containers.
 type Images interface {
@@ -49,19 +53,39 @@ func (r *runner) image(ctx context.Context, want desired.Task, w executor.Status
 	return *r.fetch.state.Load()
 }
 
+// fetchImage tries again while the registry has a failure that may pass, until pullAttempts in a row bring nothing.
 func (r *runner) fetchImage(ctx context.Context, f *fetch, c swarmnet.Container) {
-	var told time.Time
-	err := r.cfg.Images.Fetch(ctx, r.id, c, func(done, total int64) {
-		if time.Since(told) >= progressInterval {
-			told = time.Now()
-			text := fmt.Sprintf("%s: %d%% of %.1f MB", swarmnet.PullingMessage, done*20/total*5, float64(total)/1e6)
-			f.state.Store(&task.Image{Missing: true, Progress: text})
+	set := func(state task.Image) {
+		if ctx.Err() == nil {
+			f.state.Store(&state)
 			r.poke()
 		}
-	})
-	if ctx.Err() == nil {
-		f.state.Store(&task.Image{Err: err})
-		r.poke()
+	}
+	var told time.Time
+	var most int64
+	for idle := 1; ctx.Err() == nil; idle++ {
+		err := r.cfg.Images.Fetch(ctx, r.id, c, func(done, total int64) {
+			if done > most {
+				most, idle = done, 0
+			}
+			if time.Since(told) >= progressInterval {
+				told = time.Now()
+				text := fmt.Sprintf("%s: %d%% of %.1f MB", swarmnet.PullingMessage, done*20/total*5, float64(total)/1e6)
+				set(task.Image{Missing: true, Progress: text})
+			}
+		})
+		later, passing := errors.AsType[*executor.LaterError](err)
+		if !passing || idle >= pullAttempts {
+			set(task.Image{Err: err})
+			return
+		}
+		pause := time.Until(later.At)
+		text := fmt.Sprintf("%s again in %v: %v", swarmnet.PullingMessage, pause.Round(time.Second), later)
+		set(task.Image{Missing: true, Progress: text})
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
 	}
 }
 

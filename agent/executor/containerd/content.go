@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
 const (
@@ -27,12 +29,20 @@ const (
 // leased calls use with a context whose new blobs and snapshots containerd does not collect meanwhile. After a crash,
 // the lease expires.
 func (c *client) leased(ctx context.Context, use func(context.Context) error) error {
-	api, id := leases.NewLeasesClient(c.conn), rand.Text()
+	return c.leasedAs(ctx, rand.Text(), use)
+}
+
+// leasedAs keeps the lease after a failure that may pass, so that the next call with its id finds the blobs.
+func (c *client) leasedAs(ctx context.Context, id string, use func(context.Context) error) error {
+	api := leases.NewLeasesClient(c.conn)
 	expiry := map[string]string{"containerd.io/gc.expire": time.Now().Add(12 * time.Hour).Format(time.RFC3339)}
-	if _, err := api.Create(ctx, &leases.CreateRequest{ID: id, Labels: expiry}); err != nil {
+	if _, err := api.Create(ctx, &leases.CreateRequest{ID: id, Labels: expiry}); unless(codes.AlreadyExists, err) != nil {
 		return err
 	}
 	err := use(metadata.AppendToOutgoingContext(ctx, leaseHeader, id))
+	if _, passing := errors.AsType[*executor.LaterError](err); passing {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dialTimeout)
 	defer cancel()
 	_, _ = api.Delete(ctx, &leases.DeleteRequest{ID: id, Sync: err != nil})

@@ -73,6 +73,7 @@ type Engine struct {
 	listed   *client                  // the connection at the last Look; nil: there was none
 	known    map[swarmnet.TaskID]bool // tasks that may have a container
 	fetching map[string]chan struct{} // closed when the pull of a name ends
+	failed   map[attempt]failure
 }
 
 // New returns an Engine without a connection.

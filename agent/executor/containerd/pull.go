@@ -2,20 +2,27 @@ package containerd
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"sync"
+	"time"
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"oras.land/oras-go/v2/registry/remote"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
 const (
 	parallelLayers = 3
-	layerAttempts  = 3
+	// The pause after a failure of a registry doubles from the first to the second of these.
+	leastPause = time.Second
+	mostPause  = time.Minute
 )
 
 // Progress receives the number of bytes of an image that have arrived, and its size. Calls do not overlap.
@@ -25,29 +32,32 @@ type Progress = func(done, total int64)
 func (e *Engine) Pull(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy, tell Progress) (Image, error) {
 	var im Image
 	err := e.do(ctx, func(c *client) (err error) {
-		im, err = e.ensure(ctx, c, ref, p, tell)
+		im, err = e.ensure(ctx, c, ref, p, time.Time{}, tell)
 		return err
 	})
 	return im, about(ref, err)
 }
 
-// Fetch is like Pull for the container of a task. It waits for a containerd that is starting.
+// Fetch is like Pull for the container of a task. It waits for a containerd that is starting. After an
+// *executor.LaterError, no task of the node asks for the image again before its time.
 func (e *Engine) Fetch(ctx context.Context, id swarmnet.TaskID, spec swarmnet.Container, tell Progress) error {
 	ref, err := swarmnet.ParseImage(spec.Image)
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	return about(ref, e.insist(ctx, func(c *client) error {
 		_, exists, err := c.baseOf(ctx, string(id))
 		if err == nil && !exists {
-			_, err = e.ensure(ctx, c, ref, spec.Pull, tell)
+			_, err = e.ensure(ctx, c, ref, spec.Pull, began, tell)
 		}
 		return err
 	}))
 }
 
-func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p swarmnet.PullPolicy, tell Progress,
-) (Image, error) {
+// ensure pulls an image if necessary. Unless began is zero, the failure of another pull since then counts for this one.
+func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p swarmnet.PullPolicy, began time.Time,
+	tell Progress) (Image, error) {
 	unlock, err := e.lock(ctx, ref.Full())
 	if err != nil {
 		return Image{}, err
@@ -60,12 +70,7 @@ func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p
 	case record == nil && p == swarmnet.PullNever:
 		return Image{}, fmt.Errorf("%w, and may not pull it: use `swarmnet image load` there", ErrNotFound)
 	case record == nil, p == swarmnet.PullAlways && ref.Digest == "":
-		var im Image
-		err := c.leased(ctx, func(ctx context.Context) (err error) {
-			im, err = e.download(ctx, c, ref, tell)
-			return err
-		})
-		return im, err
+		return e.pull(ctx, c, ref, began, tell)
 	}
 	t, err := walk(ctx, rootOf(record), c.read)
 	if err != nil {
@@ -76,6 +81,54 @@ func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p
 		err = c.leased(ctx, func(ctx context.Context) error { return c.unpack(ctx, t) })
 	}
 	return t.image(ref), err
+}
+
+// attempt identifies pulls that have the same result.
+type attempt struct {
+	ref   swarmnet.ImageRef
+	login swarmnet.Login
+}
+
+// failure is the result of the last attempt.
+type failure struct {
+	err   error
+	until time.Time
+	pause time.Duration
+}
+
+func (e *Engine) pull(ctx context.Context, c *client, ref swarmnet.ImageRef, began time.Time, tell Progress,
+) (im Image, err error) {
+	login, _ := executor.LoginOf(ctx, ref.Registry)
+	key := attempt{ref, login}
+	e.mu.Lock()
+	maps.DeleteFunc(e.failed, func(_ attempt, f failure) bool { return time.Since(f.until) > 2*mostPause })
+	last := e.failed[key]
+	e.mu.Unlock()
+	if !began.IsZero() && began.Before(last.until) {
+		return Image{}, last.err
+	}
+	err = c.leasedAs(ctx, "pull-"+swarmnet.DeriveID(ref.Full()), func(ctx context.Context) error {
+		return e.Registries.each(ctx, ref, func(repo *remote.Repository, root oci.Descriptor) (err error) {
+			im, err = e.download(ctx, c, ref, repo, root, tell)
+			return err
+		})
+	})
+	f := failure{err: err, until: time.Now()}
+	if later, ok := errors.AsType[*executor.LaterError](err); ok {
+		f.pause = min(max(2*last.pause, leastPause), mostPause)
+		f.until = f.until.Add(max(f.pause, time.Until(later.At)))
+		f.err = &executor.LaterError{Err: later.Err, At: f.until}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	// The end of a task and the failures of containerd say nothing about the registry.
+	if delete(e.failed, key); err != nil && ctx.Err() == nil && status.Code(err) == codes.Unknown {
+		if e.failed == nil {
+			e.failed = map[attempt]failure{}
+		}
+		e.failed[key] = f
+	}
+	return im, f.err
 }
 
 // lock lets one caller at a time work on a name, so that the tasks of a service download their image once.
@@ -102,16 +155,13 @@ func (e *Engine) lock(ctx context.Context, name string) (unlock func(), err erro
 	}
 }
 
-func (e *Engine) download(ctx context.Context, c *client, ref swarmnet.ImageRef, tell Progress) (Image, error) {
-	repo, root, err := e.Registries.open(ctx, ref)
-	if err != nil {
-		return Image{}, err
-	}
+func (e *Engine) download(ctx context.Context, c *client, ref swarmnet.ImageRef, repo *remote.Repository,
+	root oci.Descriptor, tell Progress) (Image, error) {
 	t, err := walk(ctx, root, func(ctx context.Context, d oci.Descriptor, into any) error {
 		if d.Size > maxDocument {
 			return fmt.Errorf("its document %q has more than %d bytes", d.Digest, maxDocument)
 		}
-		if err := c.fetch(ctx, repo, d, func(int64) {}); err != nil {
+		if err := e.fetch(ctx, c, repo, d, func(int64) {}); err != nil {
 			return err
 		}
 		return c.read(ctx, d, into)
@@ -121,56 +171,21 @@ func (e *Engine) download(ctx context.Context, c *client, ref swarmnet.ImageRef,
 	}
 	var mu sync.Mutex
 	var done int64
-	count := func(n int64) {
-		mu.Lock()
-		defer mu.Unlock()
-		done += n
-		tell(done, max(1, t.size()))
-	}
 	g, layerCtx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelLayers)
 	for _, d := range t.layers {
-		g.Go(func() (err error) {
-			for range layerAttempts {
-				var got int64
-				if err = c.fetch(layerCtx, repo, d, func(n int64) { got += n; count(n) }); err == nil {
-					break
-				}
-				count(-got)
-			}
-			return err
+		var had int64
+		g.Go(func() error {
+			return e.fetch(layerCtx, c, repo, d, func(has int64) {
+				mu.Lock()
+				defer mu.Unlock()
+				done, had = done+has-had, has
+				tell(done, max(1, t.size()))
+			})
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return Image{}, err
 	}
 	return c.install(ctx, ref, t, nil)
-}
-
-// fetch copies a blob from a registry unless it is stored. It passes the number of bytes of each step to count.
-func (c *client) fetch(ctx context.Context, repo *remote.Repository, d oci.Descriptor, count counter) error {
-	if err := d.Digest.Validate(); err != nil {
-		return fmt.Errorf("its part %q: %w", d.Digest, err)
-	}
-	if has, err := c.has(ctx, d.Digest); has || err != nil {
-		count(d.Size)
-		return err
-	}
-	body, err := repo.Fetch(ctx, d)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	got, err := c.write(ctx, io.TeeReader(io.LimitReader(body, d.Size), count))
-	if err == nil && got.Digest != d.Digest {
-		return fmt.Errorf("its part %s arrived damaged", d.Digest)
-	}
-	return err
-}
-
-type counter func(int64)
-
-func (c counter) Write(b []byte) (int, error) {
-	c(int64(len(b)))
-	return len(b), nil
 }

@@ -14,7 +14,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"slices"
-	"time"
+	"strings"
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/errdef"
@@ -23,19 +23,19 @@ import (
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/credentials"
 	"oras.land/oras-go/v2/registry/remote/errcode"
-	"oras.land/oras-go/v2/registry/remote/retry"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
 )
-
-// stallTimeout is the time after which a silent registry counts as gone.
-const stallTimeout = 30 * time.Second
 
 // Registries has the settings for requests to registries. Credentials and certificates are read from Docker's files for
 // each image, so changes need no restart.
 type Registries struct {
-	// Insecure are the registries besides loopback that may be asked without TLS, as HOST[:PORT].
+	// Insecure are the registries besides loopback that may be asked without TLS or with any certificate, as
+	// HOST[:PORT].
 	Insecure []string
+	// Mirrors are asked in turn before a registry. See ParseMirror.
+	Mirrors []string
 }
 
 // dockerDir returns the directory of Docker's configuration. A daemon of systemd has no HOME.
@@ -53,30 +53,107 @@ func (r Registries) Resolve(ctx context.Context, ref swarmnet.ImageRef) (string,
 	return root.Digest.String(), about(ref, err)
 }
 
+// ParseMirror parses [REGISTRY=]http[s]://HOST[:PORT]. The registry is Docker Hub if none is named.
+func ParseMirror(text string) (registry string, mirror *url.URL, err error) {
+	registry, address, named := strings.Cut(text, "=")
+	if !named {
+		registry, address = "docker.io", text
+	}
+	mirror, err = url.Parse(strings.TrimSuffix(address, "/"))
+	ref, refErr := swarmnet.ParseImage(registry + "/a")
+	if err != nil || refErr != nil || ref.Registry != registry || mirror.Host == "" ||
+		mirror.Scheme != "http" && mirror.Scheme != "https" || *mirror != (url.URL{Scheme: mirror.Scheme, Host: mirror.Host}) {
+		return "", nil, fmt.Errorf("%q is not a mirror: [REGISTRY=]https://HOST[:PORT] is wanted", text)
+	}
+	return registry, mirror, nil
+}
+
 // open returns the repository of an image, and its root there.
-func (r Registries) open(ctx context.Context, ref swarmnet.ImageRef) (*remote.Repository, oci.Descriptor, error) {
+func (r Registries) open(ctx context.Context, ref swarmnet.ImageRef) (repo *remote.Repository, root oci.Descriptor,
+	err error) {
+	err = r.each(ctx, ref, func(in *remote.Repository, d oci.Descriptor) error {
+		repo, root = in, d
+		return nil
+	})
+	return repo, root, err
+}
+
+// each calls use for the mirrors that have an image and then for its registry, until it succeeds.
+func (r Registries) each(ctx context.Context, ref swarmnet.ImageRef, use func(*remote.Repository, oci.Descriptor) error,
+) error {
+	try := func(host string, plain bool) error {
+		repo, root, err := r.openAt(ctx, host, plain, ref)
+		if err != nil {
+			return registryError(err, host)
+		}
+		return use(repo, root)
+	}
+	for _, text := range r.Mirrors {
+		if of, mirror, _ := ParseMirror(text); of == ref.Registry && try(mirror.Host, mirror.Scheme == "http") == nil {
+			return nil
+		}
+	}
+	return try(ref.Registry, false)
+}
+
+func (r Registries) openAt(ctx context.Context, host string, plain bool, ref swarmnet.ImageRef,
+) (*remote.Repository, oci.Descriptor, error) {
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
-	config := filepath.Join(dockerDir(), "config.json")
-	store, err := credentials.NewStore(config, credentials.StoreOptions{})
+	login, err := credential(ctx, host)
+	if err != nil {
+		return nil, oci.Descriptor{}, err
+	}
+	way, err := transport(host, slices.Contains(r.Insecure, host))
 	if err != nil {
 		return nil, oci.Descriptor{}, err
 	}
 	repo := &remote.Repository{
-		Reference: registry.Reference{Registry: ref.Registry, Repository: ref.Path},
+		Reference: registry.Reference{Registry: host, Repository: ref.Path}, PlainHTTP: plain,
 		Client: &auth.Client{
-			Client: &http.Client{Transport: retry.NewTransport(transport(ref.Registry))},
-			Header: http.Header{"User-Agent": {"swarmnet"}},
-			Cache:  auth.NewCache(), Credential: credentials.Credential(store),
+			Client: &http.Client{Transport: way}, Header: http.Header{"User-Agent": {"swarmnet"}},
+			Cache: auth.NewCache(), Credential: login,
 		},
 	}
-	root, err := repo.Resolve(ctx, cmp.Or(ref.Digest, ref.Tag))
-	_, unreachable := errors.AsType[*net.OpError](err)
-	if (unreachable || errors.Is(err, http.ErrSchemeMismatch)) && r.insecure(ref.Registry) {
+	root, err := resolve(ctx, repo, cmp.Or(ref.Digest, ref.Tag))
+	op, broken := errors.AsType[*net.OpError](err)
+	if (broken && op.Op != "remote error" || errors.Is(err, http.ErrSchemeMismatch)) && r.insecure(host) && !plain {
 		repo.PlainHTTP = true
-		root, err = repo.Resolve(ctx, cmp.Or(ref.Digest, ref.Tag))
+		root, err = resolve(ctx, repo, cmp.Or(ref.Digest, ref.Tag))
 	}
-	return repo, root, registryError(err, ref.Registry, config)
+	return repo, root, err
+}
+
+// resolve asks by HEAD, which Docker Hub does not count as a pull. Some servers tell the digest only by GET.
+func resolve(ctx context.Context, repo *remote.Repository, version string) (oci.Descriptor, error) {
+	root, err := repo.Resolve(ctx, version)
+	_, unanswered := errors.AsType[*url.Error](err)
+	if err == nil || unanswered || denied(err) || errors.Is(err, errdef.ErrNotFound) {
+		return root, err
+	}
+	root, body, err := repo.FetchReference(ctx, version)
+	if err == nil {
+		body.Close()
+	}
+	return root, err
+}
+
+// credential returns the login of a service if it is for this host, and otherwise the node's own.
+func credential(ctx context.Context, host string) (auth.CredentialFunc, error) {
+	if l, ok := executor.LoginOf(ctx, host); ok {
+		return auth.StaticCredential(host,
+			auth.Credential{Username: l.Username, Password: l.Password, RefreshToken: l.IdentityToken}), nil
+	}
+	store, err := credentials.NewStore(dockerConfig(), credentials.StoreOptions{})
+	return credentials.Credential(store), err
+}
+
+func dockerConfig() string { return filepath.Join(dockerDir(), "config.json") }
+
+func denied(err error) bool {
+	answer, answered := errors.AsType[*errcode.ErrorResponse](err)
+	return errors.Is(err, auth.ErrBasicCredentialNotFound) ||
+		answered && (answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden)
 }
 
 func (r Registries) insecure(registry string) bool {
@@ -85,14 +162,17 @@ func (r Registries) insecure(registry string) bool {
 }
 
 // registryError returns the cause of an error with its cure.
-func registryError(err error, host, config string) error {
-	answer, answered := errors.AsType[*errcode.ErrorResponse](err)
+func registryError(err error, host string) error {
+	later, passing := errors.AsType[*executor.LaterError](err)
+	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
 	request, unanswered := errors.AsType[*url.Error](err)
 	switch {
-	case errors.Is(err, auth.ErrBasicCredentialNotFound),
-		answered && (answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden):
-		return fmt.Errorf("the registry denies access: check the name, and the login for %s in %s", host, config)
+	case passing:
+		return later
+	case denied(err):
+		return fmt.Errorf("the registry denies access: check the name, and the login for %s in %s or that of "+
+			"--with-registry-auth", host, dockerConfig())
 	case errors.Is(err, errdef.ErrNotFound):
 		return errors.New("the registry does not have it")
 	case errors.Is(err, http.ErrSchemeMismatch):
@@ -100,45 +180,14 @@ func registryError(err error, host, config string) error {
 	case untrusted:
 		return fmt.Errorf("the registry's certificate is not trusted: put its CA into /etc/docker/certs.d/%s/ca.crt",
 			host)
+	case unverified:
+		return fmt.Errorf("the registry's certificate is not valid: %w", request.Err)
+	case unanswered && (strings.HasSuffix(err.Error(), "tls: certificate required") ||
+		strings.HasSuffix(err.Error(), "tls: bad certificate")):
+		return fmt.Errorf("the registry wants a client certificate: put client.cert and client.key into "+
+			"/etc/docker/certs.d/%s", host)
 	case unanswered:
-		return fmt.Errorf("the registry cannot be reached: %w", request.Err)
+		return &executor.LaterError{Err: fmt.Errorf("the registry cannot be reached: %w", request.Err)}
 	}
 	return err
-}
-
-func transport(registry string) *http.Transport {
-	roots, err := x509.SystemCertPool()
-	if err != nil {
-		roots = x509.NewCertPool()
-	}
-	for _, dir := range []string{"/etc/docker", dockerDir()} {
-		dir = filepath.Join(dir, "certs.d", registry)
-		entries, _ := os.ReadDir(dir)
-		for _, e := range entries {
-			if filepath.Ext(e.Name()) == ".crt" {
-				pem, _ := os.ReadFile(filepath.Join(dir, e.Name())) // without it, the handshake fails
-				roots.AppendCertsFromPEM(pem)
-			}
-		}
-	}
-	return &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, IdleConnTimeout: 5 * time.Second,
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			return stallConn{conn}, nil
-		},
-	}
-}
-
-// stallConn fails if nothing arrives for stallTimeout. A download as a whole may take any time.
-type stallConn struct{ net.Conn }
-
-func (c stallConn) Read(b []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(stallTimeout)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Read(b)
 }

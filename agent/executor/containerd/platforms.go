@@ -1,0 +1,71 @@
+package containerd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
+	"oras.land/oras-go/v2/content"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Platforms returns those of an image with a digest, as OS/ARCHITECTURE. It returns none if they cannot be found out.
+func (e *Engine) Platforms(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy) (found []string) {
+	_ = e.do(ctx, func(c *client) error { // a manager needs no containerd
+		record, err := c.find(ctx, ref)
+		if record != nil {
+			found = platformsOf(ctx, rootOf(record), c.read)
+		}
+		return err
+	})
+	if found == nil && p != swarmnet.PullNever {
+		return e.Registries.Platforms(ctx, ref)
+	}
+	return found
+}
+
+// Platforms is like that of Engine, but always asks the registry.
+func (r Registries) Platforms(ctx context.Context, ref swarmnet.ImageRef) []string {
+	repo, root, err := r.open(ctx, ref)
+	if err != nil {
+		return nil
+	}
+	return platformsOf(ctx, root, func(ctx context.Context, d oci.Descriptor, into any) error {
+		if d.Size > maxDocument {
+			return errors.ErrUnsupported
+		}
+		data, err := content.FetchAll(ctx, repo, d)
+		return errors.Join(err, json.Unmarshal(data, into))
+	})
+}
+
+func platformsOf(ctx context.Context, root oci.Descriptor, read func(context.Context, oci.Descriptor, any) error,
+) (found []string) {
+	var doc struct {
+		Manifests []oci.Descriptor
+		Config    oci.Descriptor
+	}
+	if read(ctx, root, &doc) != nil {
+		return nil
+	}
+	if doc.Config.Digest != "" {
+		doc.Manifests = []oci.Descriptor{{Platform: &oci.Platform{}}}
+		if read(ctx, doc.Config, doc.Manifests[0].Platform) != nil {
+			return nil
+		}
+	}
+	for _, d := range doc.Manifests {
+		if d.Platform == nil { // it may run anywhere
+			return nil
+		}
+		name := d.Platform.OS + "/" + d.Platform.Architecture
+		if d.Platform.OS != "unknown" && swarmnet.ValidatePlatform(name) == nil { // attestations are for unknown
+			found = append(found, name)
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}

@@ -1,0 +1,110 @@
+package containerd
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet/agent/executor"
+)
+
+const (
+	// stallTimeout is the time after which a silent registry counts as gone.
+	stallTimeout = 30 * time.Second
+	// longestRetryAfter bounds the pause that a registry can ask for.
+	longestRetryAfter = 6 * time.Hour
+)
+
+// transport returns the way to a registry. An insecure one may have any certificate.
+func transport(registry string, insecure bool) (http.RoundTripper, error) {
+	config, err := certificates(registry)
+	if err != nil {
+		return nil, err
+	}
+	config.InsecureSkipVerify = insecure
+	return patient{&http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, IdleConnTimeout: 5 * time.Second,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return stallConn{conn}, nil
+		},
+	}}, nil
+}
+
+// certificates reads Docker's directories for a registry: NAME.crt is a CA, and NAME.cert with NAME.key is the client.
+func certificates(registry string) (*tls.Config, error) {
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	config := &tls.Config{RootCAs: roots}
+	for _, dir := range []string{"/etc/docker", dockerDir()} {
+		dir = filepath.Join(dir, "certs.d", registry)
+		entries, _ := os.ReadDir(dir)
+		for _, e := range entries {
+			switch file := filepath.Join(dir, e.Name()); filepath.Ext(file) {
+			case ".crt":
+				pem, _ := os.ReadFile(file) // without it, the handshake fails
+				roots.AppendCertsFromPEM(pem)
+			case ".cert":
+				pair, err := tls.LoadX509KeyPair(file, strings.TrimSuffix(file, ".cert")+".key")
+				if err != nil {
+					return nil, fmt.Errorf("client certificate %s: %w", file, err)
+				}
+				config.Certificates = append(config.Certificates, pair)
+			}
+		}
+	}
+	return config, nil
+}
+
+// patient turns the answers of a busy or broken server into a *executor.LaterError.
+type patient struct{ http.RoundTripper }
+
+func (p patient) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := p.RoundTripper.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	code := resp.StatusCode
+	if code < 500 && code != http.StatusTooManyRequests && code != http.StatusRequestTimeout {
+		return resp, nil
+	}
+	resp.Body.Close()
+	return nil, &executor.LaterError{
+		Err: fmt.Errorf("the registry answers %d %s", code, http.StatusText(code)),
+		At:  retryAfter(resp.Header.Get("Retry-After"), time.Now()),
+	}
+}
+
+// retryAfter returns the time that the header Retry-After names in seconds or as a date, or else zero.
+func retryAfter(header string, now time.Time) time.Time {
+	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
+		return now.Add(min(time.Duration(seconds)*time.Second, longestRetryAfter))
+	}
+	if at, err := http.ParseTime(header); err == nil {
+		return now.Add(min(max(at.Sub(now), 0), longestRetryAfter))
+	}
+	return time.Time{}
+}
+
+// stallConn fails if nothing arrives for stallTimeout. A download as a whole may take any time.
+type stallConn struct{ net.Conn }
+
+func (c stallConn) Read(b []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(stallTimeout)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(b)
+}

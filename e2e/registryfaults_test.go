@@ -1,0 +1,115 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labimage"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// localRegistry needs no flag of the daemon, because it is on loopback.
+const localRegistry = "127.0.0.1:5000"
+
+// serveRegistry returns a registry that answers at localRegistry of some nodes.
+func (c cluster) serveRegistry(nodes ...string) *registrytest.Registry {
+	c.t.Helper()
+	r := new(registrytest.Registry)
+	for _, node := range nodes {
+		name := strings.TrimSpace(c.administer(node, "readlink /proc/self/ns/net"))
+		paths, _ := filepath.Glob("/proc/[0-9]*/ns/net")
+		var l net.Listener
+		for _, path := range paths {
+			if link, _ := os.Readlink(path); link == name && l == nil {
+				_ = netns.Do(path, func() (err error) { l, err = net.Listen("tcp", localRegistry); return err })
+			}
+		}
+		if l == nil {
+			c.t.Fatalf("no registry can listen on %s", node)
+		}
+		server := &http.Server{Handler: r}
+		go server.Serve(l)
+		c.t.Cleanup(func() { server.Close() })
+	}
+	return r
+}
+
+// release returns an archive with a web server that answers its version, and with a layer of some size.
+func release(t *testing.T, version string, size int) []byte {
+	return labimage.New(map[string]any{"Env": []string{"PATH=/bin"}, "Cmd": []string{"httpd", "-f", "-h", "/tmp"}},
+		busyboxLayer(t), []labimage.File{
+			{Name: "tmp/index.html", Mode: 0o644, Data: []byte(version)},
+			{Name: "ballast", Data: []byte(strings.Repeat(version, size/len(version)))},
+		}).Archive("app:1")
+}
+
+// One task with a port in host mode on one node is the hardest case: its successor has no other place.
+func TestContainersOutlastTheirRegistry(t *testing.T) {
+	needContainers(t)
+	t.Parallel()
+	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
+	p.startContainerd("n1")
+	r := p.serveRegistry("n1")
+	const image, size = localRegistry + "/app:1", 4 << 20
+	serves := func(version string) {
+		t.Helper()
+		p.types("n1", "run --rm --network host --image "+image+" wget -qO- http://"+p.Addr("n1").String()+":8080", version)
+	}
+	r.Push("1", release(t, "one", size))
+	r.Set(registrytest.Faults{CutAfter: 1 << 20, NoDigest: true})
+	p.types("n1", "image pull "+image)
+	p.types("n1", "service create --name app --init --update-monitor 100ms --update-failure-action rollback "+
+		"--replicas-max-per-node 1 -p published=8080,target=80,mode=host --image "+image)
+	p.types("n1", "service inspect app", `"linux/`)
+	serves("one")
+
+	hold := make(chan struct{})
+	second := r.Push("1", release(t, "two", size))
+	r.Set(registrytest.Faults{Hold: hold})
+	p.types("n1", "service update -d app --image "+image)
+	p.printsSoon("pulling its image", "service", "inspect", "app")
+	serves("one")
+	close(hold)
+	p.printsSoon("completed", "service", "inspect", "app", "--format", "{{.Update.State}}")
+	serves("two")
+
+	// The node has both versions, and must not choose between them.
+	r.Set(registrytest.Faults{Status: http.StatusServiceUnavailable})
+	p.types("n1", "service update app --image "+image+" 2>&1", "503", "keeps its version")
+	p.types("n1", "service inspect app --format '{{.Spec.Task.Container.Image}}'", second)
+
+	tasks := fmt.Sprint(ids(p.runningTasks("n1", "app")))
+	r.Set(registrytest.Faults{})
+	p.fails(1, "service update app --image "+image+"@sha256:"+strings.Repeat("0", 64), "rolled back")
+	if now := fmt.Sprint(ids(p.runningTasks("n1", "app"))); now != tasks {
+		t.Errorf("an image that does not exist has replaced %s by %s", tasks, now)
+	}
+	serves("two")
+
+	// Several tasks share each request, and none comes before its time.
+	third := r.Push("1", release(t, "three", 0))
+	r.Set(registrytest.Faults{Status: http.StatusTooManyRequests, RetryAfter: "2"})
+	p.types("n1", "service create -d --name many --replicas 3 --init --restart-condition none --image "+image+"@"+third)
+	p.printsSoon("429", "service", "inspect", "many")
+	labtest.Eventually(t, "a second request", func() error {
+		requests, _ := r.Seen()
+		if len(requests) < 2 {
+			return fmt.Errorf("there are %d", len(requests))
+		}
+		if pause := requests[1].Sub(requests[0]); pause < 2*time.Second {
+			t.Errorf("the node has asked again after %v", pause)
+		}
+		return nil
+	})
+	r.Set(registrytest.Faults{})
+	p.printsSoon("3/3", "service", "ls")
+}
