@@ -48,7 +48,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 						return err
 					}
 				}
-				return a.resolveImage(cmd.Context(), f, spec.Task.Container)
+				return a.resolveImage(cmd.Context(), f, &spec.Task, "")
 			})
 			if err != nil {
 				return err
@@ -75,6 +75,7 @@ func (a *app) serviceLsCmd() *cobra.Command {
 		ID, Name, Mode, Replicas, Command, Ports, Image string
 		Converged                                       bool
 		Running, Desired, Updated, Nodes, Answering     uint32
+		Completed                                       uint32 `json:",omitzero"`
 	}
 	return lsCmd(a, lister[serviceInfo, row]{
 		short: "List services",
@@ -90,6 +91,11 @@ func (a *app) serviceLsCmd() *cobra.Command {
 				Converged: n.Converged, Running: n.Running, Desired: n.Desired, Updated: n.Updated, Nodes: n.Nodes, Answering: n.Answering}
 			if s.Spec.Mode == swarmnet.External { // an external service has no wanted number of tasks
 				r.Replicas = fmt.Sprintf("%d/-", n.Running)
+			}
+			if s.Spec.Mode.IsJob() {
+				r.Completed = n.Completed
+				r.Replicas = fmt.Sprintf("%d/%d (%d/%d completed)", n.Running,
+					min(cmp.Or(s.Spec.MaxConcurrent, n.Desired), n.Desired-n.Completed), n.Completed, n.Desired)
 			}
 			if m := s.Spec.Task.Placement.MaxPerNode; m > 0 {
 				r.Replicas += fmt.Sprintf(" (max %d per node)", m)
@@ -167,7 +173,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 			if s.Spec.Mode == swarmnet.External {
 				return fmt.Errorf("%s is an external service, with the sandboxes that have joined it: run or stop those, on their nodes", name)
 			}
-			if s.Spec.Mode != swarmnet.Replicated {
+			if !s.Spec.Mode.HasSlots() {
 				return fmt.Errorf("%s is a global service, with a task on every node: only replicated ones can be scaled", name)
 			}
 		}
@@ -214,14 +220,14 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			return usageError{err}
 		}
 		m, err := a.ops().ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
-			had := len(s.Networks)
+			had, image := len(s.Networks), s.Task.Image()
 			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
 				return usageError{err}
 			}
 			if err := a.editNetworks(cmd.Context(), s, had, f.NetworksToLeave()); err != nil {
 				return err
 			}
-			return a.resolveImage(cmd.Context(), f, s.Task.Container)
+			return a.resolveImage(cmd.Context(), f, &s.Task, image)
 		})
 		if err != nil {
 			return err
@@ -293,12 +299,16 @@ func checkRollbackAlone(cmd *cobra.Command, args []string) (err error) {
 	return err
 }
 
-// resolveImage ties the image of --image to its current digest, unless the flags forbid it.
-func (a *app) resolveImage(ctx context.Context, f *specflags.Flags, c *swarmnet.Container) error {
+// resolveImage ties the image of --image to its current digest, unless the flags forbid it. before is the
+// service's image so far.
+func (a *app) resolveImage(ctx context.Context, f *specflags.Flags, t *swarmnet.TaskSpec, before string) error {
 	if !f.ResolvesImage() {
+		if t.Image() != before {
+			t.Placement.Platforms = nil
+		}
 		return nil
 	}
-	warning, err := a.ops().PinImage(ctx, c)
+	warning, err := a.ops().PinTask(ctx, t, before)
 	if warning != "" {
 		fmt.Fprintln(a.stderr, "note:", warning)
 	}

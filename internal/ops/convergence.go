@@ -34,6 +34,9 @@ func (c convergence) count() string {
 	if c.Spec.Mode == swarmnet.External {
 		return fmt.Sprintf("%d sandboxes have joined", c.Status.Running)
 	}
+	if n := c.Status; c.Spec.Mode.IsJob() {
+		return fmt.Sprintf("%d of %d tasks completed, %d running", n.Completed, n.Desired, n.Running)
+	}
 	return fmt.Sprintf("%d of %d tasks running", c.Status.Updated, c.Status.Desired)
 }
 

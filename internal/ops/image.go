@@ -2,30 +2,64 @@ package ops
 
 import (
 	"context"
+	"errors"
+	"strings"
+
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// PinImage adds the current digest to the image of a container, so that all tasks of a service run the same one.
-// Without a node's daemon, it asks the registry itself. There may be a warning even if there is an error.
-func (c Client) PinImage(ctx context.Context, container *swarmnet.Container) (warning string, err error) {
-	ref, err := swarmnet.ParseImage(container.Image)
-	if err != nil || ref.Digest != "" {
+// PinTask adds the current digest to the image of a task, so that all tasks of a service run the same one. before is
+// the service's present image, or empty. The task gets the image's platforms, unless the image stays the same. A login
+// comes by executor.WithLogin. There may be a warning even if there is an error.
+func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before string) (warning string, err error) {
+	ref, err := swarmnet.ParseImage(task.Image())
+	if err != nil {
 		return "", err
 	}
+	r := &pb.ResolveImageResponse{Digest: ref.Digest}
+	if ref.Digest == "" {
+		r, err = c.resolveImage(ctx, ref, task.Container.Pull)
+	}
+	// If the registry fails, the node offers its copy of the tag. That may be much older than what the service runs.
+	if before != "" && r.GetDigest() != "" && r.GetWarning() != "" {
+		r, err = nil, errors.New(strings.TrimSuffix(r.GetWarning(), ": the version on this node is used"))
+	}
+	ref.Digest = r.GetDigest()
+	if was, _ := swarmnet.ParseImage(before); err != nil && ctx.Err() == nil && was.Digest != "" && was.Short() == ref.Short() {
+		task.Container.Image = before
+		return status.Convert(err).Message() + ": the service keeps its version", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if task.Container.Image = ref.String(); task.Container.Image != before {
+		task.Placement.Platforms = r.GetPlatforms()
+	}
+	return r.GetWarning(), nil
+}
+
+// resolveImage asks the node's daemon, or without one the registry itself.
+func (c Client) resolveImage(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy,
+) (*pb.ResolveImageResponse, error) {
 	if conn, remote := c.nodeConn(ctx); remote == nil {
-		var r *pb.ResolveImageResponse
-		r, err = pb.NewImagesClient(conn).ResolveImage(ctx,
-			&pb.ImageRequest{Image: container.Image, Pull: wire.PullPolicyToProto(container.Pull)})
-		ref.Digest, warning = r.GetDigest(), r.GetWarning()
-	} else if container.Pull != swarmnet.PullNever {
-		ref.Digest, err = containerd.Registries{}.Resolve(ctx, ref)
+		req := &pb.ImageRequest{Image: ref.String(), Pull: wire.PullPolicyToProto(pull)}
+		if login, ok := executor.LoginOf(ctx, ref.Registry); ok {
+			req.Login = wire.LoginToProto(login)
+		}
+		return pb.NewImagesClient(conn).ResolveImage(ctx, req)
 	}
-	if err == nil {
-		container.Image = ref.String()
+	if pull == swarmnet.PullNever {
+		return nil, nil
 	}
-	return warning, err
+	var err error
+	if ref.Digest, err = (containerd.Registries{}).Resolve(ctx, ref); err != nil {
+		return nil, err
+	}
+	return &pb.ResolveImageResponse{Digest: ref.Digest, Platforms: containerd.Registries{}.Platforms(ctx, ref)}, nil
 }

@@ -36,13 +36,35 @@ func CheckDaemonKnows(ctx context.Context, local pb.LocalClient, level uint32) e
 
 // CheckClusterLevel returns an error if the cluster's feature level is below level.
 func CheckClusterLevel(ctx context.Context, control pb.ControlClient, level uint32) error {
+	_, err := clusterLevel(ctx, control, level)
+	return err
+}
+
+// clusterLevel is CheckClusterLevel, and returns the cluster's level. It does not ask for that if level is 0.
+func clusterLevel(ctx context.Context, control pb.ControlClient, level uint32) (uint32, error) {
 	if level == 0 {
-		return nil
+		return 0, nil
 	}
 	c, err := control.GetCluster(ctx, &pb.GetClusterRequest{})
-	if has := max(1, c.GetFeatureLevel()); err == nil && has < level {
-		return fmt.Errorf("these flags need feature level %d, and the cluster has %d: upgrade all managers first; "+
+	has := max(1, c.GetFeatureLevel())
+	if err == nil && has < level {
+		return has, fmt.Errorf("these flags need feature level %d, and the cluster has %d: upgrade all managers first; "+
 			"`swarmnet cluster info` shows the level", level, has)
 	}
-	return err
+	return has, err
+}
+
+// withoutExtras returns a spec without the settings that commands add by themselves. Older clusters do without them.
+func withoutExtras(s swarmnet.ServiceSpec) swarmnet.ServiceSpec {
+	s.Task.Templates, s.Task.Placement.Platforms = false, nil
+	if c := s.Task.Container; c != nil && c.Check.Off { // older clusters run no check of an image anyway
+		s.Task.Container = new(*c)
+		s.Task.Container.Check = swarmnet.ImageCheck{}
+	}
+	return s
+}
+
+// neededLevel returns the level that a cluster must have for a spec. It is at least 1 if the spec has extras.
+func neededLevel(s swarmnet.ServiceSpec) uint32 {
+	return max(serviceLevel(withoutExtras(s)), min(1, serviceLevel(s)))
 }

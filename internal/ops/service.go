@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/internal/ordered"
@@ -104,18 +106,23 @@ func (c Client) FreeServiceName(ctx context.Context) (string, error) {
 }
 
 // CreateService creates a service if the cluster knows all its settings. prepare may then still change the spec, for
-// example by FreeServiceName and PinImage.
+// example by FreeServiceName and PinTask.
 func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	prepare func() error) (*pb.Service, error) {
 	control, err := c.control(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := CheckClusterLevel(ctx, control, serviceLevel(*spec)); err != nil {
+	spec.Task.Templates = spec.Task.UsesTemplates()
+	has, err := clusterLevel(ctx, control, neededLevel(*spec))
+	if err != nil {
 		return nil, err
 	}
 	if err := prepare(); err != nil {
 		return nil, err
+	}
+	if has < serviceLevel(*spec) {
+		*spec = withoutExtras(*spec)
 	}
 	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(*spec)})
 	return m, c.explainNodeNetwork(ctx, *spec, err)
@@ -144,9 +151,16 @@ func (c Client) ChangeService(ctx context.Context, ref string,
 	if err := change(&s.Spec); err != nil {
 		return Change{}, err
 	}
+	if !proto.Equal(was.GetTask(), wire.ServiceSpecToProto(s.Spec).GetTask()) { // the tasks are replaced anyway
+		s.Spec.Task.Templates = s.Spec.Task.UsesTemplates()
+	}
 	if level := serviceLevel(s.Spec); level > wasLevel || s.Spec.HasPolicy() {
-		if err := CheckClusterLevel(ctx, control, level); err != nil {
+		has, err := clusterLevel(ctx, control, neededLevel(s.Spec))
+		if err != nil {
 			return Change{}, err
+		}
+		if has < level {
+			s.Spec = withoutExtras(s.Spec)
 		}
 	}
 	spec := wire.ServiceSpecToProto(s.Spec)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // pollPeriod is the interval between two checks for convergence. Each check reads one service.
@@ -28,7 +30,11 @@ type Waiting struct {
 
 // WaitForService returns when a service has converged: see ServiceStatus. changed is the service as the caller left it.
 // It returns an error if that change was paused or rolled back, or if a node reports that it cannot serve the service.
+// For a job, it returns when the tasks have ended, with an error if one has failed.
 func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) error {
+	if s, _ := wire.ServiceFromProto(changed.Service); s.Spec.Mode.IsJob() {
+		return c.waitForJob(ctx, changed.GetId(), w)
+	}
 	v := &verifier{period: w.Verify, since: changed.GetSpecVersion()}
 	hope := patience{best: -1, told: map[string]bool{}}
 	tick := time.NewTicker(pollPeriod)

@@ -1,0 +1,61 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// waitForJob is WaitForService for a job. If its restarts have no limit, a wait that is not live ends after some failed
+// tasks and leastPatience without a success.
+func (c Client) waitForJob(ctx context.Context, id string, w Waiting) error {
+	hope := patience{told: map[string]bool{}}
+	failed := map[swarmnet.TaskID]bool{}
+	tick := time.NewTicker(pollPeriod)
+	defer tick.Stop()
+	for {
+		s, err := c.Service(ctx, id)
+		if err != nil {
+			return err
+		}
+		state, name := convergence(s), s.Spec.Name
+		if s.Status.Converged {
+			w.Show(state.count())
+			w.End("job completed")
+			return nil
+		}
+		if n := int(s.Status.Completed); n > hope.best || hope.since.IsZero() {
+			hope.best, hope.since = n, time.Now()
+			clear(failed)
+		}
+		for _, p := range s.Status.Problems {
+			if why, final := strings.CutPrefix(p.Reason, swarmnet.JobFailed+": "); final {
+				w.Show(state.count())
+				return fmt.Errorf("job %s has failed: task %s: %s: see `swarmnet service logs %[1]s`",
+					name, strings.TrimSuffix(p.TaskName, "."+string(p.Task)), why)
+			}
+			if p.TaskState.Terminal() {
+				failed[p.Task] = true
+			}
+		}
+		policy := s.Spec.Task.Restart
+		endless := policy.Condition != swarmnet.RestartNone && policy.MaxAttempts == 0
+		if !w.Live && endless && len(failed) >= maxEarlyEnds && time.Since(hope.since) >= leastPatience {
+			return fmt.Errorf("job %s does not complete: %s: see `swarmnet service logs %[1]s`; it goes on trying",
+				name, state)
+		}
+		if line := cmp.Or(hope.stalled(state, time.Now()), state.String()); w.Live || !hope.told[line] {
+			hope.told[line] = true
+			w.Show(line)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
