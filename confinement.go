@@ -127,6 +127,9 @@ type Mount struct {
 	Volume  *VolumeOptions `json:",omitempty"` // a node that lacks the volume creates it with these
 }
 
+// Unnamed reports whether m is a volume that ends with its task.
+func (m Mount) Unnamed() bool { return m.Type == MountVolume && m.Source == "" }
+
 // Propagations returns the possible values of Mount.Propagation, as in mount(8).
 func Propagations() []string { return strings.Fields("rprivate private rshared shared rslave slave") }
 
@@ -135,6 +138,11 @@ type VolumeOptions struct {
 	Labels map[string]string
 	// These are the options type, device and o of Docker's driver local.
 	Type, Device, Options string
+}
+
+// Remote reports whether the volume's files are on a server, so that each node has the same ones. o may be nil.
+func (o *VolumeOptions) Remote() bool {
+	return o != nil && slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph"}, o.Type)
 }
 
 // TmpfsOptions are the settings of a tmpfs.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // PullPolicy says when a node asks a registry for an image.
@@ -17,6 +18,9 @@ const (
 	PullAlways                    // for each new container, unless the node has the digest that is asked for
 	PullNever
 )
+
+// ContainerLevel is the feature level from which tasks of services have unnamed volumes and the checks of their images.
+const ContainerLevel = 4
 
 // PullingMessage begins the message of a task while its image is downloaded.
 const PullingMessage = "pulling its image"
@@ -78,6 +82,8 @@ func (t TaskSpec) validateContainer() error {
 	switch {
 	case c == nil && slices.ContainsFunc(t.Mounts, func(m Mount) bool { return m.Type == MountVolume }):
 		return errors.New("a volume needs an image: a program of the node can use a bind mount")
+	case c == nil && slices.ContainsFunc(t.Mounts, func(m Mount) bool { return m.Propagation != "" || m.CreateSource }):
+		return errors.New("a bind mount needs an image to have a propagation, or to create its source")
 	case c == nil:
 		return nil
 	case len(t.Command) > 0:
@@ -86,7 +92,79 @@ func (t TaskSpec) validateContainer() error {
 		return fmt.Errorf("pull policy %s does not exist: missing, always and never do", c.Pull)
 	}
 	_, err := ParseImage(c.Image)
-	return err
+	return cmp.Or(err, validateGroups(c.Groups), validateDevices(c.Devices), c.Log.Validate(), c.Check.validate(),
+		validateShmSize(c.ShmSizeBytes))
+}
+
+const (
+	maxGroups   = 1024
+	maxDevices  = 1024
+	maxLogFiles = 1000
+)
+
+func validateShmSize(bytes uint64) error {
+	if bytes > maxMemory {
+		return errors.New("more than 1 EiB of shared memory is not possible")
+	}
+	return nil
+}
+
+func validateGroups(all []string) error {
+	if len(all) > maxGroups {
+		return fmt.Errorf("%d groups are too many: at most %d are possible", len(all), maxGroups)
+	}
+	for _, g := range all {
+		if g == "" || len(g) > 255 || strings.ContainsAny(g, ":,") || strings.ContainsFunc(g, unicode.IsControl) {
+			return fmt.Errorf("group %q is not possible: one name or number is wanted", g)
+		}
+	}
+	return nil
+}
+
+// Validate checks the device without knowledge of a node's files.
+func (d Device) Validate() error {
+	switch {
+	case !plainPath(d.Source) || d.Source == "/":
+		return fmt.Errorf("device %q is not possible: an absolute path such as /dev/fuse is wanted", d.Source)
+	case !plainPath(d.Target) || d.Target == "/":
+		return fmt.Errorf("device %s cannot be at %q: an absolute path is wanted", d.Source, d.Target)
+	case !spelled(d.Access, "rwm", "", 3):
+		return fmt.Errorf("access %q to device %s is not possible: some of r, w and m are wanted", d.Access, d.Source)
+	}
+	return nil
+}
+
+func validateDevices(all []Device) error {
+	if len(all) > maxDevices {
+		return fmt.Errorf("%d devices are too many: at most %d are possible", len(all), maxDevices)
+	}
+	for i, d := range all {
+		if err := d.Validate(); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(all[:i], func(o Device) bool { return o.Target == d.Target }) {
+			return fmt.Errorf("%s is the target of two devices", d.Target)
+		}
+	}
+	return nil
+}
+
+// Validate checks the limits.
+func (l LogLimits) Validate() error {
+	switch {
+	case l.MaxFiles > maxLogFiles:
+		return fmt.Errorf("%d log files are too many: at most %d are possible", l.MaxFiles, maxLogFiles)
+	case l.MaxSizeBytes > 1<<40:
+		return errors.New("a log file of more than 1 TiB is not possible")
+	}
+	return nil
+}
+
+func (c ImageCheck) validate() error {
+	if min(c.Interval, c.Timeout, c.StartPeriod, c.StartInterval) < 0 {
+		return errNegativeCheck
+	}
+	return nil
 }
 
 // ValidateVolumeName returns an error unless name can be the name of a volume.

@@ -1,6 +1,7 @@
 package swarmnet
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -40,4 +41,65 @@ func FuzzImageNameReadsBack(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestSettingsOfContainersAreChecked(t *testing.T) {
+	volume := func(m Mount) TaskSpec {
+		m.Type, m.Target = MountVolume, "/a"
+		return TaskSpec{Container: &Container{Image: "a"}, Mounts: []Mount{m}}
+	}
+	with := func(c Container) TaskSpec {
+		c.Image = "a"
+		return TaskSpec{Container: &c}
+	}
+	slave := []Mount{{Type: MountBind, Source: "/", Target: "/host", Propagation: "rslave"}}
+	null := Device{"/dev/null", "/dev/a", "rw"}
+	for _, c := range []struct {
+		want string
+		spec TaskSpec
+	}{
+		{"<nil>", volume(Mount{NoCopy: true})},
+		{"<nil>", volume(Mount{Source: "v", Subpath: "a/b", Volume: &VolumeOptions{Type: "nfs", Device: ":/a"}})},
+		{"<nil>", with(Container{Groups: []string{"audio", "7"}, Devices: []Device{null}})},
+		{"<nil>", TaskSpec{Container: &Container{Image: "a"}, Mounts: slave}},
+		{"needs an image", TaskSpec{Command: []string{"a"}, Mounts: slave}},
+		{"subpath", volume(Mount{Source: "v", Subpath: "../w"})},
+		{"subpath", volume(Mount{Source: "v", Subpath: "a/../../w"})},
+		{"subpath", volume(Mount{Source: "v", Subpath: "/a"})},
+		{"needs a name", volume(Mount{Subpath: "a"})},
+		{"no options of a bind", volume(Mount{Propagation: "rslave"})},
+		{"both type and device", volume(Mount{Volume: &VolumeOptions{Options: "password=sesame"}})},
+		{"one line", volume(Mount{Volume: &VolumeOptions{Type: "cifs", Device: "//a", Options: "password=sesame\n"}})},
+		{"one name or number", with(Container{Groups: []string{"a:b"}})},
+		{"two devices", with(Container{Devices: []Device{null, null}})},
+		{"r, w and m", with(Container{Devices: []Device{{"/dev/a", "/dev/a", "x"}}})},
+		{"too many", with(Container{Log: LogLimits{MaxFiles: 1001}})},
+		{"negative", with(Container{Check: ImageCheck{StartInterval: -1}})},
+	} {
+		if got := fmt.Sprint(c.spec.Validate()); !strings.Contains(got, c.want) || strings.Contains(got, "sesame") {
+			t.Errorf("%+v: %s; want %s", c.spec, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAVolumeOfTheNodePinsItsSlot(t *testing.T) {
+	of := func(kind string) *VolumeOptions { return &VolumeOptions{Type: kind, Device: "a"} }
+	for _, c := range []struct {
+		mount        Mount
+		data, pinned bool
+	}{
+		{Mount{Source: "v"}, true, true},
+		{Mount{Source: "v", ReadOnly: true}, true, true},
+		{Mount{Source: "v", Volume: of("none")}, true, true},
+		{Mount{Source: "v", Volume: of("nfs")}, true, false},
+		{Mount{Source: "v", Volume: of("cifs"), ReadOnly: true}, false, false},
+		{Mount{Source: "v", Volume: of("tmpfs")}, false, false},
+		{Mount{}, false, false},
+	} {
+		c.mount.Type = MountVolume
+		s := TaskSpec{Mounts: []Mount{c.mount}}
+		if s.HasData() != c.data || s.Pinned() != c.pinned || !c.data && len(s.WritableVolumes()) > 0 {
+			t.Errorf("%+v: data %t, pinned %t, writes %q", c.mount, s.HasData(), s.Pinned(), s.WritableVolumes())
+		}
+	}
 }

@@ -40,7 +40,7 @@ func SlotID(service ServiceID, number uint32) string { return fmt.Sprintf("%s.%d
 type NodeLossAction uint8
 
 const (
-	NodeLossDefault NodeLossAction = iota // wait if the task has a volume, and otherwise replace
+	NodeLossDefault NodeLossAction = iota // wait if the task has a volume of its node, and otherwise replace
 	NodeLossReplace                       // start a successor elsewhere, although the task may still run
 	NodeLossWait                          // wait for the node
 	NodeLossFence                         // the task stops by itself, and is replaced after that
@@ -76,26 +76,35 @@ func (t TaskSpec) OnNodeLoss() NodeLossAction {
 	switch {
 	case t.NodeLoss.Action != NodeLossDefault:
 		return t.NodeLoss.Action
-	case slices.ContainsFunc(t.Mounts, func(m Mount) bool { return m.Type == MountVolume }):
+	case slices.ContainsFunc(t.Mounts, Mount.ofNode):
 		return NodeLossWait
 	}
 	return NodeLossReplace
 }
 
-// HasData reports whether the task has a volume or a writable bind mount. Its slot keeps its node while that is usable.
+// lasting reports whether m is a volume whose files outlast its task and a reboot.
+func (m Mount) lasting() bool {
+	return m.Type == MountVolume && !m.Unnamed() && (m.Volume == nil || m.Volume.Type != "tmpfs")
+}
+
+// ofNode reports whether m is a lasting volume whose files only its node has.
+func (m Mount) ofNode() bool { return m.lasting() && !m.Volume.Remote() }
+
+// HasData reports whether the task has a volume of its node, or may write to a bind mount or a volume on a server. Its
+// slot keeps its node while that is usable.
 func (t TaskSpec) HasData() bool {
 	return slices.ContainsFunc(t.Mounts, func(m Mount) bool {
-		return m.Type == MountVolume || m.Type == MountBind && !m.ReadOnly
+		return m.ofNode() || (m.lasting() || m.Type == MountBind) && !m.ReadOnly
 	})
 }
 
 // Pinned reports whether the task's slot keeps its node even if that is not usable.
 func (t TaskSpec) Pinned() bool { return t.HasData() && t.OnNodeLoss() == NodeLossWait }
 
-// WritableVolumes returns the names of the volumes that the task may change.
+// WritableVolumes returns the names of the lasting volumes that the task may change.
 func (t TaskSpec) WritableVolumes() (names []string) {
 	for _, m := range t.Mounts {
-		if m.Type == MountVolume && !m.ReadOnly {
+		if m.lasting() && !m.ReadOnly {
 			names = append(names, m.Source)
 		}
 	}

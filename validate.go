@@ -122,11 +122,13 @@ func (h HealthCheck) Validate() error {
 	if h.HTTPPath != "" && (h.TCPPort == 0 || !spelled(h.HTTPPath, "/", letters+digits+"-._~%!$&'()*+,;=:@?", 1024)) {
 		return fmt.Errorf("a health check by HTTP needs a port and a path such as /healthz, not %q", h.HTTPPath)
 	}
-	if h.Interval < 0 || h.Timeout < 0 || h.StartPeriod < 0 {
-		return errors.New("the times of a health check cannot be negative")
+	if min(h.Interval, h.Timeout, h.StartPeriod, h.StartInterval) < 0 {
+		return errNegativeCheck
 	}
 	return nil
 }
+
+var errNegativeCheck = errors.New("the times of a health check cannot be negative")
 
 func validAddrs(what string, addrs []netip.Addr) error {
 	if slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !a.IsValid() || a.IsUnspecified() }) {

@@ -114,30 +114,72 @@ func validateSysctls(all map[string]string) error {
 	return nil
 }
 
+// plainPath reports whether a path is absolute, in its shortest form, and without control characters.
+func plainPath(p string) bool {
+	return path.IsAbs(p) && path.Clean(p) == p && !strings.ContainsFunc(p, unicode.IsControl)
+}
+
 // Validate checks the mount without knowledge of a node's files.
 func (m Mount) Validate() error {
-	plain := func(p string) bool {
-		return path.IsAbs(p) && path.Clean(p) == p && !strings.ContainsFunc(p, unicode.IsControl)
-	}
 	switch {
 	case m.Type > MountVolume:
 		return fmt.Errorf("mount type %s does not exist: tmpfs, bind and volume do", m.Type)
-	case !plain(m.Target) || m.Target == "/":
+	case !plainPath(m.Target) || m.Target == "/":
 		return fmt.Errorf("mount target %q is not possible: an absolute path such as /tmp is wanted", m.Target)
 	case m.Target == "/dev" && m.Type == MountTmpfs || strings.HasPrefix(m.Target+"/", "/proc/"):
 		return fmt.Errorf("mount target %s is not possible: a task has its own /dev and /proc", m.Target)
-	case m.Type == MountBind && !plain(m.Source):
+	case m.Type == MountBind && !plainPath(m.Source):
 		return fmt.Errorf("mount source %q is not possible: an absolute path on the node is wanted", m.Source)
 	case m.Type != MountTmpfs && m.Tmpfs != TmpfsOptions{}:
 		return fmt.Errorf("the %s mount on %s takes no options of a tmpfs", m.Type, m.Target)
+	case m.Type != MountBind && (m.Propagation != "" || m.CreateSource):
+		return fmt.Errorf("the %s mount on %s takes no options of a bind mount", m.Type, m.Target)
+	case m.Type != MountVolume && (m.NoCopy || m.Subpath != "" || m.Volume != nil):
+		return fmt.Errorf("the %s mount on %s takes no options of a volume", m.Type, m.Target)
+	case m.Propagation != "" && !slices.Contains(Propagations(), m.Propagation):
+		return fmt.Errorf("propagation %q does not exist: %s do", m.Propagation, strings.Join(Propagations(), ", "))
 	case m.Type == MountVolume:
-		return ValidateVolumeName(m.Source)
+		return m.validateVolume()
 	case m.Type == MountTmpfs && m.Source != "":
 		return fmt.Errorf("the tmpfs on %s takes no source", m.Target)
 	case m.Tmpfs.Mode > 0o7777:
 		return fmt.Errorf("mode %o of the tmpfs on %s is not possible: the highest is 7777", m.Tmpfs.Mode, m.Target)
 	}
 	return nil
+}
+
+func (m Mount) validateVolume() error {
+	switch {
+	case m.Subpath != "" && !plainPath("/"+m.Subpath):
+		return fmt.Errorf("subpath %q is not possible: a path within the volume, such as a/b, is wanted", m.Subpath)
+	case m.Subpath != "" && m.Unnamed():
+		return fmt.Errorf("the volume on %s needs a name to have a subpath", m.Target)
+	case m.Volume != nil:
+		if err := m.Volume.Validate(); err != nil {
+			return fmt.Errorf("the volume on %s: %w", m.Target, err)
+		}
+	}
+	if m.Unnamed() {
+		return nil
+	}
+	return ValidateVolumeName(m.Source)
+}
+
+// maxMountText is the most that mount(2) takes as a source or as options.
+const maxMountText = 4095
+
+// Validate checks the settings. Its errors do not quote Options, which may have a password.
+func (o VolumeOptions) Validate() error {
+	odd := func(s string) bool { return len(s) > maxMountText || strings.ContainsFunc(s, unicode.IsControl) }
+	switch {
+	case (o.Type == "") != (o.Device == ""), o.Type == "" && o.Options != "":
+		return errors.New("the options of a volume need both type and device")
+	case o.Type != "" && !spelled(o.Type, letters+digits, "._-", 64):
+		return errors.New("the option type is not the name of a file system, such as nfs, cifs or none")
+	case odd(o.Device) || odd(o.Options):
+		return fmt.Errorf("the options device and o are one line of at most %d bytes each", maxMountText)
+	}
+	return checkLabels(o.Labels)
 }
 
 func validateMounts(all []Mount) error {
