@@ -23,6 +23,9 @@ type AssignmentSet struct {
 	Endpoints map[EndpointID]PeerEndpoint
 	// Tasks are this node's tasks, including those to be stopped.
 	Tasks map[TaskID]Task
+	// Secrets have the versions for those of Tasks that are about to start, with their logins. In a set from the node's
+	// disk, they have no versions.
+	Secrets map[SecretID]Secret
 }
 
 // ClusterView is the part of Cluster that every agent may read.
@@ -65,6 +68,7 @@ func EmptyAssignmentSet() AssignmentSet {
 		Services:  map[ServiceID]Service{},
 		Endpoints: map[EndpointID]PeerEndpoint{},
 		Tasks:     map[TaskID]Task{},
+		Secrets:   map[SecretID]Secret{},
 	}
 }
 

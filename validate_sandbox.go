@@ -56,6 +56,9 @@ func (s SandboxSpec) Validate() error {
 	if s.Task.NodeLoss != (NodeLossPolicy{}) {
 		return errors.New("a sandbox never leaves its node, so it takes no setting for the node's loss")
 	}
+	if len(s.Task.Secrets) > 0 {
+		return errors.New("secrets and configs are for services: a sandbox cannot have them")
+	}
 	return s.Task.Validate()
 }
 

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -37,6 +38,11 @@ func (s archiveServer) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingSe
 	header.ClusterId, header.Revision, header.CreatedAt = string(c.ID), view.Revision(), timestamppb.New(time.Now())
 	for _, p := range s.m.Raft().Members {
 		header.Managers = append(header.Managers, p.Addr)
+	}
+	for secret := range view.Secrets() {
+		if secret.Kind != swarmnet.KindConfig {
+			header.Secrets++
+		}
 	}
 	if err := stream.Send(&pb.BackupChunk{Header: header}); err != nil {
 		return err

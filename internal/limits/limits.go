@@ -55,6 +55,8 @@ func Cluster(s swarmnet.ClusterSpec) Sizes {
 
 func Node(s swarmnet.NodeSpec) Sizes { return labels(s.Labels) }
 
+func Secret(s swarmnet.Secret) Sizes { return labels(s.Labels) }
+
 func Network(s swarmnet.NetworkSpec) Sizes {
 	aux := 0
 	for _, c := range s.IPAM {

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -16,6 +17,8 @@ type Client struct {
 	Dial func(context.Context) (grpc.ClientConnInterface, error)
 	// Remote is nil if Dial leads to a node's own daemon. Otherwise it is the error of operations that need one.
 	Remote error
+	// Logins returns the login for a registry that a service is to get, as for --with-registry-auth. It may be nil.
+	Logins func(ctx context.Context, registry string) (swarmnet.Login, error)
 }
 
 func (c Client) control(ctx context.Context) (pb.ControlClient, error) {

@@ -20,7 +20,7 @@ const (
 	taskCost     = 8 << 10
 	activeCost   = 3 << 10 // in addition, for a task that has not ended
 	endpointCost = 2 << 10
-	objectCost   = 4 << 10 // a service, network or node without its spec
+	objectCost   = 4 << 10 // a service, network, node or secret without its spec or content
 	elementCost  = 48      // an element of a list or map, beyond its encoding
 )
 
@@ -56,7 +56,8 @@ type sizes struct {
 // call done after the command has been applied or has failed.
 func (b *budget) reserve(view func() *state.State, cmd state.Command) (done func(), err error) {
 	switch cmd.(type) {
-	case state.CreateService, state.UpdateService, state.CreateNetwork, state.UpdateNode, state.UpdateCluster:
+	case state.CreateService, state.UpdateService, state.CreateNetwork, state.UpdateNode, state.UpdateCluster,
+		state.PutSecret:
 	default:
 		return func() {}, nil
 	}
@@ -108,6 +109,10 @@ func need(v *state.State, known, seen map[revision]sizes) int64 {
 	for n := range v.Networks() {
 		s := sizeOf(string(n.ID), n.Meta, func() sizes { return sizes{spec: size(wire.NetworkSpecToProto(n.Spec))} })
 		bytes += float64(objectCost + specCopies*s.spec)
+	}
+	for secret := range v.Secrets() {
+		s := sizeOf(string(secret.ID), secret.Meta, func() sizes { return sizes{spec: labelsSize(secret.Labels)} })
+		bytes += float64(objectCost + s.spec + specCopies*int64(secret.Size()))
 	}
 	cluster, _ := v.Cluster()
 	for svc := range v.Services() {

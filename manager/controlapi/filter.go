@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // A filter has several values, of which an object must match one. Without values, every object matches.
@@ -18,11 +20,7 @@ func matchesPrefix(prefixes []string, s string) bool {
 
 // matchesLabel compares labels with values in the form KEY or KEY=VALUE.
 func matchesLabel(wanted []string, labels map[string]string) bool {
-	return len(wanted) == 0 || slices.ContainsFunc(wanted, func(w string) bool {
-		k, v, hasValue := strings.Cut(w, "=")
-		got, ok := labels[k]
-		return ok && (!hasValue || got == v)
-	})
+	return len(wanted) == 0 || state.HasLabel(labels, wanted)
 }
 
 func filter[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {

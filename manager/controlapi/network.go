@@ -146,7 +146,7 @@ func (s *Server) RemoveNetwork(ctx context.Context, req *pb.ObjectRef) (*pb.Remo
 	if err != nil {
 		return nil, err
 	}
-	ending := s.awaitEndingUsers(ctx, n)
+	ending := s.awaitEndingUsers(ctx, func(v *state.State) []string { return endingUsers(v, n) })
 	if _, _, err = s.write(ctx, state.RemoveNetwork{ID: n.ID}); err != nil {
 		return nil, stillEnding(err, n, ending)
 	}

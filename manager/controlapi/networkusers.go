@@ -14,12 +14,12 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// endingWait bounds the wait of RemoveNetwork for tasks to stop. It covers draining and the default grace period.
+// endingWait bounds the wait of a removal for tasks to stop. It covers draining and the default grace period.
 const endingWait = 30 * time.Second
 
-// awaitEndingUsers waits while a network is only used by tasks that are being stopped. If the time is over first, it
-// returns the names of their services.
-func (s *Server) awaitEndingUsers(ctx context.Context, n swarmnet.Network) []string {
+// awaitEndingUsers waits while an object is only used by tasks that are being stopped. users returns the names of their
+// services. If the time is over first, awaitEndingUsers returns these.
+func (s *Server) awaitEndingUsers(ctx context.Context, users func(*state.State) []string) []string {
 	limit := endingWait
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)-answerEarly)
@@ -28,7 +28,7 @@ func (s *Server) awaitEndingUsers(ctx context.Context, n swarmnet.Network) []str
 	defer cancel()
 	for {
 		changed := s.b.Changed()
-		ending := endingUsers(s.b.View(), n)
+		ending := users(s.b.View())
 		if len(ending) == 0 {
 			return nil
 		}

@@ -60,14 +60,16 @@ type Server struct {
 
 func New(b Backend) *Server { return &Server{b: b, newer: isNewer} }
 
-// write proposes one command and returns the resulting state.
-func (s *Server) write(ctx context.Context, cmd state.Command) (*state.State, state.Result, error) {
+// write proposes a command and returns the resulting state. Further small commands share its log entry, and their
+// results are dropped.
+func (s *Server) write(ctx context.Context, cmd state.Command, further ...state.Command,
+) (*state.State, state.Result, error) {
 	done, err := s.budget.reserve(s.b.View, cmd)
 	if err != nil {
 		return nil, state.Result{}, err
 	}
 	defer done()
-	results, err := s.b.Propose(ctx, actor(ctx), cmd)
+	results, err := s.b.Propose(ctx, actor(ctx), append([]state.Command{cmd}, further...)...)
 	if err != nil {
 		return nil, state.Result{}, err
 	}

@@ -19,8 +19,8 @@ import (
 // maxSpec limits the size of a service's spec, because a node gets a copy for each task.
 const maxSpec = 128 << 10 // bytes
 
-// serviceSpec decodes a complete spec, and replaces references to networks by their ids. old is the current spec, or nil
-// for a new service.
+// serviceSpec decodes a complete spec, and replaces references to networks and secrets by their ids. old is the current
+// spec, or nil for a new service.
 func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (swarmnet.ServiceSpec, error) {
 	if size := proto.Size(m); size > maxSpec {
 		return swarmnet.ServiceSpec{}, status.Errorf(codes.InvalidArgument, "the service's spec has %d octets, and may have %d: keep large settings elsewhere", size, maxSpec)
@@ -44,6 +44,9 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 		if spec.Networks[i].Network, err = serviceNetwork(v, string(a.Network)); err != nil {
 			return spec, err
 		}
+	}
+	if err := resolveSecrets(v, &spec, old); err != nil {
+		return spec, err
 	}
 	// A stored spec may fail these checks. Its service can still be changed.
 	if err := spec.Task.ValidateResolver(); err != nil && (old == nil || old.Task.ValidateResolver() == nil) {
@@ -91,7 +94,15 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 		return nil, err
 	}
 	svc := swarmnet.Service{ID: swarmnet.ServiceID(wire.NewID(ctx, "service", spec.Name)), Spec: spec}
-	_, _, err = s.write(ctx, state.CreateService{Service: svc})
+	var logins []state.Command
+	if req.GetLogin() != nil {
+		login, err := putLogin(svc.ID, req.GetLogin())
+		if err != nil {
+			return nil, err
+		}
+		logins = append(logins, login)
+	}
+	_, _, err = s.write(ctx, state.CreateService{Service: svc}, logins...)
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
 		return wire.ServiceToProto(now), nil
 	}

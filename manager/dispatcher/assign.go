@@ -10,18 +10,20 @@ import (
 
 // Assignments returns the part of the state that a node needs:
 //   - its own tasks, including those that must stop, and their services if these have a policy;
+//   - the secrets, configs and logins of those that are about to start;
 //   - the networks on which it has endpoints, and the ingress network;
 //   - the networks of all services that are published on the routing mesh, because every node forwards to them;
 //   - all endpoints and services on those networks;
 //   - the node itself and the nodes with endpoints on those networks, or all nodes if there is an ingress network.
 //
 // A node that cannot encrypt gets no encrypted network, because an older agent would set it up without encryption.
-// The gossip keys are the only secrets of the cluster in it.
+// Of the cluster's own keys, it has only those of the gossip.
 func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	a := swarmnet.EmptyAssignmentSet()
 	a.Revision, a.Self, a.Cluster = s.Revision(), node, clusterView(s)
 	for t := range s.AssignedTasks(node) {
 		a.Tasks[t.ID] = s.Expanded(t)
+		addSecrets(s, a, a.Tasks[t.ID])
 		if v, _ := s.Service(t.In()); v.Spec.HasPolicy() {
 			a.Services[v.ID] = redactService(v)
 		}

@@ -44,6 +44,7 @@ func Run(s *state.State, now, leaderSince time.Time) Result {
 		}
 		scheduler.Run(d)
 		endRootRotation(d)
+		d.Do(state.PruneSecrets{}) // it finds nothing below the feature level of secrets
 		if d.Full() {
 			break
 		}

@@ -58,6 +58,9 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 	if level := x.s.Level(); level < swarmnet.SlotLevel && slices.ContainsFunc(s.Task.Mounts, templated) {
 		return reject(FailedPrecondition, "%v", needsLevel("a placeholder in a volume", swarmnet.SlotLevel, level))
 	}
+	if r := x.checkSecrets(s); r != nil {
+		return r
+	}
 	if swarmnet.OnHost(s.Networks) {
 		return x.checkOnHost(s)
 	}
@@ -140,11 +143,16 @@ func (c UpdateService) apply(x *tx) *Rejection {
 	case c.Spec.Mode != v.Spec.Mode:
 		return reject(InvalidArgument, "service %s stays %s: make another service for the other mode", v.Spec.Name, v.Spec.Mode).about(v).field("mode")
 	}
-	if old := v.Spec; x.s.Level() < swarmnet.SlotLevel || !keepsPrevious(v, c.Spec) {
+	x.updateSpec(v, c.Spec)
+	return nil
+}
+
+// updateSpec begins the update of a service to a spec that has been checked.
+func (x *tx) updateSpec(v swarmnet.Service, spec swarmnet.ServiceSpec) {
+	if old := v.Spec; x.s.Level() < swarmnet.SlotLevel || !keepsPrevious(v, spec) {
 		v.Previous = &old
 	}
-	x.changeSpec(v, c.Spec, swarmnet.UpdateRunning, "update in progress")
-	return nil
+	x.changeSpec(v, spec, swarmnet.UpdateRunning, "update in progress")
 }
 
 // keepsPrevious reports whether Previous is still the last version that worked after a change to spec. This is so if
@@ -309,6 +317,7 @@ func (c ForgetService) apply(x *tx) *Rejection {
 	for _, sl := range slices.Collect(x.s.Slots(c.ID)) {
 		remove[swarmnet.Slot](x, sl.ID)
 	}
+	x.removeLogins(c.ID)
 	remove[swarmnet.Service](x, c.ID)
 	for _, t := range members { // they continue as sandboxes without a service
 		x.enrol(t)

@@ -32,6 +32,9 @@ func everyCommand() []Command {
 	return []Command{
 		AnnounceStop{node, 3, true}, AwaitNode{node}, GiveUpTask{task, time.Unix(5, 0).UTC()},
 		ReleaseSlot{service, 2, node}, RebalanceService{service, []swarmnet.TaskID{task}},
+		PutSecret{swarmnet.Secret{Name: "a", Versions: []swarmnet.SecretVersion{{ID: "v", Data: []byte{0}}}},
+			true, true, []string{"a=b"}},
+		RemoveSecret{"v", true}, PruneSecrets{},
 		CreateCluster{swarmnet.Cluster{ID: "c", Spec: spec, Epoch: 2}},
 		UpdateCluster{Spec: spec},
 		SetTokens{[]swarmnet.JoinToken{{Role: swarmnet.RoleManager, SecretHash: []byte{1}, Secret: "s"}}},
@@ -94,7 +97,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 54 {
+	if len(seen) != len(in.Commands) || len(seen) != 57 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

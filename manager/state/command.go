@@ -198,6 +198,25 @@ type (
 	}
 )
 
+// Secrets, configs and logins.
+type (
+	// PutSecret stores the labels of Secret and its one version, if it has one, under its kind and name. It then
+	// updates the services that have another version, except jobs and those with one of ExceptLabels. The result
+	// contains the id of the newest version.
+	PutSecret struct {
+		Secret               swarmnet.Secret
+		MustExist, MustBeNew bool
+		ExceptLabels         []string // KEY or KEY=VALUE
+	}
+	// RemoveSecret deletes a secret with all its versions. If a service's Previous names it, Force is required.
+	RemoveSecret struct {
+		ID    swarmnet.SecretID
+		Force bool
+	}
+	// PruneSecrets deletes the older versions that no spec, previous spec or live task names.
+	PruneSecrets struct{}
+)
+
 // Tasks.
 type (
 	// CreateTask adds a task. From swarmnet.SlotLevel on, a task without a spec gets that of its service.

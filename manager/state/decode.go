@@ -211,6 +211,14 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 			out.Tasks = append(out.Tasks, swarmnet.TaskID(id))
 		}
 		return out
+	case *pb.Command_PutSecret:
+		u := c.PutSecret
+		secret := got[swarmnet.Secret](d)(wire.SecretFromProto(u.GetSecret()))
+		return PutSecret{secret, u.GetMustExist(), u.GetMustBeNew(), u.GetExceptLabels()}
+	case *pb.Command_RemoveSecret:
+		return RemoveSecret{swarmnet.SecretID(c.RemoveSecret.GetId()), c.RemoveSecret.GetForce()}
+	case *pb.Command_PruneSecrets:
+		return PruneSecrets{}
 	case *pb.Command_GiveUpTask:
 		return GiveUpTask{swarmnet.TaskID(c.GiveUpTask.GetTask()), d.time(c.GiveUpTask.GetSince())}
 	case *pb.Command_RemoveTask:

@@ -195,6 +195,13 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 			u.Tasks = append(u.Tasks, string(id))
 		}
 		m.Command = &pb.Command_RebalanceService{RebalanceService: u}
+	case PutSecret:
+		m.Command = &pb.Command_PutSecret{PutSecret: &pb.PutSecret{Secret: wire.SecretToProto(c.Secret),
+			MustExist: c.MustExist, MustBeNew: c.MustBeNew, ExceptLabels: c.ExceptLabels}}
+	case RemoveSecret:
+		m.Command = &pb.Command_RemoveSecret{RemoveSecret: &pb.RemoveSecret{Id: string(c.ID), Force: c.Force}}
+	case PruneSecrets:
+		m.Command = &pb.Command_PruneSecrets{PruneSecrets: true}
 	case GiveUpTask:
 		m.Command = &pb.Command_GiveUpTask{GiveUpTask: &pb.GiveUpTask{Task: string(c.Task), Since: timestamp(c.Since)}}
 	case CreateTask:

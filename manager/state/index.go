@@ -28,6 +28,7 @@ const (
 	byEndpointNetwork        // network, endpoint
 	byEndpointTask           // task, endpoint
 	byHolder                 // network, address → holder
+	bySecretName             // kind, name → secret
 	indexes
 )
 
@@ -135,5 +136,11 @@ func slotEntries(_ *State, sl swarmnet.Slot, out emit) {
 		out(byHolder, join(a.Network, addrKey(a.Addr.Addr())), holdSlot+sl.ID)
 	}
 }
+
+func secretEntries(_ *State, v swarmnet.Secret, out emit) {
+	out(bySecretName, secretKey(v.Kind, v.Name), string(v.ID))
+}
+
+func secretKey(k swarmnet.SecretKind, name string) string { return join(k.String(), name) }
 
 func portMode(m swarmnet.PublishMode) string { return string([]byte{byte(m)}) }

@@ -22,6 +22,7 @@ type kindOf[T any, M proto.Message] struct {
 
 	// The other fields are optional.
 	title    func(T) string                  // returns the name in events and errors
+	shownAs  func(T) Kind                    // returns the kind in events and errors, in place of name
 	settings []string                        // the fields of T whose changes events show
 	entries  func(*State, T, emit)           // emits the index entries
 	stamped  func(x *tx, old *item[T], v *T) // completes an object that has got its Meta; old is nil for a new one
@@ -79,6 +80,9 @@ func (k *kindOf[T, M]) describe(o Object) (_ Kind, id, name string) {
 	v := o.(T)
 	if id, _ = k.key(&v); k.title != nil {
 		name = k.title(v)
+	}
+	if k.shownAs != nil {
+		return k.shownAs(v), id, name
 	}
 	return k.name, id, name
 }

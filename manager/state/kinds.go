@@ -18,6 +18,7 @@ const (
 	KindEndpoint  Kind = "endpoint"
 	KindAdminCert Kind = "admin-cert"
 	KindSlot      Kind = "slot"
+	KindSecret    Kind = "secret" // configs and logins are stored as such, too; their events have their own kinds
 )
 
 // objects has the stored objects of each kind, by id.
@@ -30,6 +31,7 @@ type objects struct {
 	endpoints  table[*item[swarmnet.Endpoint]]
 	adminCerts table[*item[swarmnet.AdminCert]]
 	slots      table[*item[swarmnet.Slot]]
+	secrets    table[*item[swarmnet.Secret]]
 }
 
 // kinds describes the stored kinds, in the order of a snapshot. Networks precede the objects that hold their addresses.
@@ -89,5 +91,13 @@ var kinds = []kind{
 		key:     func(v *swarmnet.Slot) (string, *swarmnet.Meta) { return v.ID, &v.Meta },
 		title:   func(v swarmnet.Slot) string { return v.ID },
 		entries: slotEntries,
+	},
+	&kindOf[swarmnet.Secret, *pb.Secret]{
+		name: KindSecret, to: wire.SecretToProto, from: wire.SecretFromProto,
+		table:    func(s *State) *table[*item[swarmnet.Secret]] { return &s.secrets },
+		key:      func(v *swarmnet.Secret) (string, *swarmnet.Meta) { return string(v.ID), &v.Meta },
+		title:    func(v swarmnet.Secret) string { return v.Name },
+		shownAs:  func(v swarmnet.Secret) Kind { return Kind(v.Kind.String()) },
+		settings: []string{"Labels"}, entries: secretEntries,
 	},
 }

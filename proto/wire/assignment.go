@@ -18,6 +18,7 @@ func AssignmentSetToProto(a swarmnet.AssignmentSet) *pb.Assignments {
 		Services:  sorted(a.Services, ServiceToProto),
 		Endpoints: sorted(a.Endpoints, PeerEndpointToProto),
 		Tasks:     sorted(a.Tasks, TaskToProto),
+		Secrets:   sorted(a.Secrets, SecretToProto),
 	}
 }
 
@@ -35,6 +36,8 @@ func (d *decoder) assignmentSet(m *pb.Assignments) swarmnet.AssignmentSet {
 		Services:  byID(d, "service", m.GetServices(), (*decoder).service, func(s swarmnet.Service) swarmnet.ServiceID { return s.ID }),
 		Endpoints: byID(d, "endpoint", m.GetEndpoints(), (*decoder).peerEndpoint, func(e swarmnet.PeerEndpoint) swarmnet.EndpointID { return e.ID }),
 		Tasks:     byID(d, "task", m.GetTasks(), (*decoder).task, func(t swarmnet.Task) swarmnet.TaskID { return t.ID }),
+		Secrets: byID(d, "secret", m.GetSecrets(), (*decoder).secret,
+			func(s swarmnet.Secret) swarmnet.SecretID { return s.ID }),
 	}
 }
 
@@ -43,7 +46,7 @@ func DeltaToProto(v Delta) *pb.AssignmentDelta {
 		From: v.From, Set: AssignmentSetToProto(v.Set),
 		RemovedNodes: convert[string](v.RemovedNodes), RemovedNetworks: convert[string](v.RemovedNetworks),
 		RemovedServices: convert[string](v.RemovedServices), RemovedEndpoints: convert[string](v.RemovedEndpoints),
-		RemovedTasks: convert[string](v.RemovedTasks),
+		RemovedTasks: convert[string](v.RemovedTasks), RemovedSecrets: convert[string](v.RemovedSecrets),
 	}
 }
 
@@ -56,7 +59,8 @@ func DeltaFromProto(m *pb.AssignmentDelta) (Delta, error) {
 		From: m.GetFrom(), Set: set,
 		RemovedNodes: convert[swarmnet.NodeID](m.GetRemovedNodes()), RemovedNetworks: convert[swarmnet.NetworkID](m.GetRemovedNetworks()),
 		RemovedServices: convert[swarmnet.ServiceID](m.GetRemovedServices()), RemovedEndpoints: convert[swarmnet.EndpointID](m.GetRemovedEndpoints()),
-		RemovedTasks: convert[swarmnet.TaskID](m.GetRemovedTasks()),
+		RemovedTasks:   convert[swarmnet.TaskID](m.GetRemovedTasks()),
+		RemovedSecrets: convert[swarmnet.SecretID](m.GetRemovedSecrets()),
 	}, nil
 }
 

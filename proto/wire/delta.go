@@ -18,6 +18,7 @@ type Delta struct {
 	RemovedServices  []swarmnet.ServiceID
 	RemovedEndpoints []swarmnet.EndpointID
 	RemovedTasks     []swarmnet.TaskID
+	RemovedSecrets   []swarmnet.SecretID
 }
 
 // DeltaOf returns the difference between two sets: DeltaOf(from, to).Apply(from) equals to. changed is false if only
@@ -30,10 +31,13 @@ func DeltaOf(from, to swarmnet.AssignmentSet) (d Delta, changed bool) {
 	d.Set.Services, d.RemovedServices = diff(from.Services, to.Services, deepEqual)
 	d.Set.Endpoints, d.RemovedEndpoints = diff(from.Endpoints, to.Endpoints, swarmnet.PeerEndpoint.Equal)
 	d.Set.Tasks, d.RemovedTasks = diff(from.Tasks, to.Tasks, deepEqual)
-	return d, d.Global(from) || len(d.Set.Services)+len(d.RemovedServices)+len(d.Set.Endpoints)+len(d.RemovedEndpoints)+len(d.Set.Tasks)+len(d.RemovedTasks) > 0
+	d.Set.Secrets, d.RemovedSecrets = diff(from.Secrets, to.Secrets, deepEqual)
+	n := len(d.Set.Services) + len(d.RemovedServices) + len(d.Set.Endpoints) + len(d.RemovedEndpoints) +
+		len(d.Set.Tasks) + len(d.RemovedTasks) + len(d.Set.Secrets) + len(d.RemovedSecrets)
+	return d, n > 0 || d.Global(from)
 }
 
-// Global reports whether more than services, endpoints and tasks differs from the set to which the delta applies.
+// Global reports whether the nodes, the networks or the cluster differ from the set to which the delta applies.
 func (d Delta) Global(from swarmnet.AssignmentSet) bool {
 	return len(d.Set.Nodes)+len(d.RemovedNodes)+len(d.Set.Networks)+len(d.RemovedNetworks) > 0 || d.Set.Self != from.Self || !reflect.DeepEqual(d.Set.Cluster, from.Cluster)
 }
@@ -47,6 +51,7 @@ func (d Delta) Apply(from swarmnet.AssignmentSet) swarmnet.AssignmentSet {
 		Services:  apply(from.Services, d.Set.Services, d.RemovedServices),
 		Endpoints: apply(from.Endpoints, d.Set.Endpoints, d.RemovedEndpoints),
 		Tasks:     apply(from.Tasks, d.Set.Tasks, d.RemovedTasks),
+		Secrets:   apply(from.Secrets, d.Set.Secrets, d.RemovedSecrets),
 	}
 }
 

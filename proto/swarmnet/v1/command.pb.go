@@ -141,6 +141,9 @@ type Command struct {
 	//	*Command_SetUpdateStatus
 	//	*Command_ReleaseSlot
 	//	*Command_RebalanceService
+	//	*Command_PutSecret
+	//	*Command_RemoveSecret
+	//	*Command_PruneSecrets
 	//	*Command_CreateTask
 	//	*Command_AllocateTask
 	//	*Command_AssignTask
@@ -551,6 +554,33 @@ func (x *Command) GetRebalanceService() *RebalanceService {
 	return nil
 }
 
+func (x *Command) GetPutSecret() *PutSecret {
+	if x != nil {
+		if x, ok := x.Command.(*Command_PutSecret); ok {
+			return x.PutSecret
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveSecret() *RemoveSecret {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RemoveSecret); ok {
+			return x.RemoveSecret
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPruneSecrets() bool {
+	if x != nil {
+		if x, ok := x.Command.(*Command_PruneSecrets); ok {
+			return x.PruneSecrets
+		}
+	}
+	return false
+}
+
 func (x *Command) GetCreateTask() *Task {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateTask); ok {
@@ -869,6 +899,18 @@ type Command_RebalanceService struct {
 	RebalanceService *RebalanceService `protobuf:"bytes,48,opt,name=rebalance_service,json=rebalanceService,proto3,oneof"`
 }
 
+type Command_PutSecret struct {
+	PutSecret *PutSecret `protobuf:"bytes,120,opt,name=put_secret,json=putSecret,proto3,oneof"`
+}
+
+type Command_RemoveSecret struct {
+	RemoveSecret *RemoveSecret `protobuf:"bytes,121,opt,name=remove_secret,json=removeSecret,proto3,oneof"`
+}
+
+type Command_PruneSecrets struct {
+	PruneSecrets bool `protobuf:"varint,122,opt,name=prune_secrets,json=pruneSecrets,proto3,oneof"`
+}
+
 type Command_CreateTask struct {
 	CreateTask *Task `protobuf:"bytes,50,opt,name=create_task,json=createTask,proto3,oneof"`
 }
@@ -1015,6 +1057,12 @@ func (*Command_SetUpdateStatus) isCommand_Command() {}
 func (*Command_ReleaseSlot) isCommand_Command() {}
 
 func (*Command_RebalanceService) isCommand_Command() {}
+
+func (*Command_PutSecret) isCommand_Command() {}
+
+func (*Command_RemoveSecret) isCommand_Command() {}
+
+func (*Command_PruneSecrets) isCommand_Command() {}
 
 func (*Command_CreateTask) isCommand_Command() {}
 
@@ -2419,6 +2467,127 @@ func (x *RebalanceService) GetTasks() []string {
 	return nil
 }
 
+type PutSecret struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It has the one version to add, or none.
+	Secret        *Secret  `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
+	MustExist     bool     `protobuf:"varint,2,opt,name=must_exist,json=mustExist,proto3" json:"must_exist,omitempty"`
+	MustBeNew     bool     `protobuf:"varint,3,opt,name=must_be_new,json=mustBeNew,proto3" json:"must_be_new,omitempty"`
+	ExceptLabels  []string `protobuf:"bytes,4,rep,name=except_labels,json=exceptLabels,proto3" json:"except_labels,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutSecret) Reset() {
+	*x = PutSecret{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutSecret) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutSecret) ProtoMessage() {}
+
+func (x *PutSecret) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutSecret.ProtoReflect.Descriptor instead.
+func (*PutSecret) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *PutSecret) GetSecret() *Secret {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+func (x *PutSecret) GetMustExist() bool {
+	if x != nil {
+		return x.MustExist
+	}
+	return false
+}
+
+func (x *PutSecret) GetMustBeNew() bool {
+	if x != nil {
+		return x.MustBeNew
+	}
+	return false
+}
+
+func (x *PutSecret) GetExceptLabels() []string {
+	if x != nil {
+		return x.ExceptLabels
+	}
+	return nil
+}
+
+type RemoveSecret struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveSecret) Reset() {
+	*x = RemoveSecret{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveSecret) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveSecret) ProtoMessage() {}
+
+func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
+func (*RemoveSecret) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *RemoveSecret) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RemoveSecret) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
 type GiveUpTask struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Task  string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
@@ -2430,7 +2599,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2442,7 +2611,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2455,7 +2624,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -2482,7 +2651,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2663,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2676,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -2534,7 +2703,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +2715,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +2728,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -2588,7 +2757,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2769,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2782,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -2649,7 +2818,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2661,7 +2830,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2674,7 +2843,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -2715,7 +2884,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +2896,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +2909,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -2767,7 +2936,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2779,7 +2948,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2792,7 +2961,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -2826,7 +2995,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +3007,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +3020,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -2901,7 +3070,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2913,7 +3082,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2926,7 +3095,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -2991,7 +3160,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3172,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3185,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -3051,7 +3220,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3232,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3245,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -3109,7 +3278,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3121,7 +3290,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3134,7 +3303,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -3174,7 +3343,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3355,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3368,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -3261,6 +3430,7 @@ type SnapshotItem struct {
 	//	*SnapshotItem_Footer
 	//	*SnapshotItem_AdminCert
 	//	*SnapshotItem_Slot
+	//	*SnapshotItem_Secret
 	Item          isSnapshotItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3268,7 +3438,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3450,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3463,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -3411,6 +3581,15 @@ func (x *SnapshotItem) GetSlot() *Slot {
 	return nil
 }
 
+func (x *SnapshotItem) GetSecret() *Secret {
+	if x != nil {
+		if x, ok := x.Item.(*SnapshotItem_Secret); ok {
+			return x.Secret
+		}
+	}
+	return nil
+}
+
 type isSnapshotItem_Item interface {
 	isSnapshotItem_Item()
 }
@@ -3463,6 +3642,10 @@ type SnapshotItem_Slot struct {
 	Slot *Slot `protobuf:"bytes,12,opt,name=slot,proto3,oneof"`
 }
 
+type SnapshotItem_Secret struct {
+	Secret *Secret `protobuf:"bytes,13,opt,name=secret,proto3,oneof"`
+}
+
 func (*SnapshotItem_Header) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Cluster) isSnapshotItem_Item() {}
@@ -3487,6 +3670,8 @@ func (*SnapshotItem_AdminCert) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Slot) isSnapshotItem_Item() {}
 
+func (*SnapshotItem_Secret) isSnapshotItem_Item() {}
+
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Feature level of the cluster.
@@ -3503,7 +3688,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3515,7 +3700,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3528,7 +3713,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -3574,7 +3759,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3771,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3784,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -3642,7 +3827,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3654,7 +3839,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3667,7 +3852,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -3703,7 +3888,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3900,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3913,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -3749,12 +3934,12 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb2\x01\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"\xb2\x01\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xd3\x1b\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\x87\x1d\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -3801,7 +3986,11 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0eforget_service\x18- \x01(\tH\x00R\rforgetService\x12J\n" +
 	"\x11set_update_status\x18. \x01(\v2\x1c.swarmnet.v1.SetUpdateStatusH\x00R\x0fsetUpdateStatus\x12C\n" +
 	"\frelease_slot\x18/ \x01(\v2\x18.swarmnet.v1.ReleaseSlotB\x04\x90\xb5\x18\x04H\x00R\vreleaseSlot\x12R\n" +
-	"\x11rebalance_service\x180 \x01(\v2\x1d.swarmnet.v1.RebalanceServiceB\x04\x90\xb5\x18\x04H\x00R\x10rebalanceService\x124\n" +
+	"\x11rebalance_service\x180 \x01(\v2\x1d.swarmnet.v1.RebalanceServiceB\x04\x90\xb5\x18\x04H\x00R\x10rebalanceService\x12=\n" +
+	"\n" +
+	"put_secret\x18x \x01(\v2\x16.swarmnet.v1.PutSecretB\x04\x90\xb5\x18\x04H\x00R\tputSecret\x12F\n" +
+	"\rremove_secret\x18y \x01(\v2\x19.swarmnet.v1.RemoveSecretB\x04\x90\xb5\x18\x04H\x00R\fremoveSecret\x12+\n" +
+	"\rprune_secrets\x18z \x01(\bB\x04\x90\xb5\x18\x04H\x00R\fpruneSecrets\x124\n" +
 	"\vcreate_task\x182 \x01(\v2\x11.swarmnet.v1.TaskH\x00R\n" +
 	"createTask\x12@\n" +
 	"\rallocate_task\x183 \x01(\v2\x19.swarmnet.v1.AllocateTaskH\x00R\fallocateTask\x12:\n" +
@@ -3914,7 +4103,16 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"8\n" +
 	"\x10RebalanceService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"R\n" +
+	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"\x9c\x01\n" +
+	"\tPutSecret\x12+\n" +
+	"\x06secret\x18\x01 \x01(\v2\x13.swarmnet.v1.SecretR\x06secret\x12\x1d\n" +
+	"\n" +
+	"must_exist\x18\x02 \x01(\bR\tmustExist\x12\x1e\n" +
+	"\vmust_be_new\x18\x03 \x01(\bR\tmustBeNew\x12#\n" +
+	"\rexcept_labels\x18\x04 \x03(\tR\fexceptLabels\"4\n" +
+	"\fRemoveSecret\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"R\n" +
 	"\n" +
 	"GiveUpTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x120\n" +
@@ -3977,7 +4175,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\"\xf5\x04\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\xaa\x05\n" +
 	"\fSnapshotItem\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.swarmnet.v1.SnapshotHeaderH\x00R\x06header\x120\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\acluster\x12'\n" +
@@ -3992,7 +4190,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	" \x01(\v2\x1b.swarmnet.v1.SnapshotFooterH\x00R\x06footer\x12=\n" +
 	"\n" +
 	"admin_cert\x18\v \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\tadminCert\x12-\n" +
-	"\x04slot\x18\f \x01(\v2\x11.swarmnet.v1.SlotB\x04\x90\xb5\x18\x04H\x00R\x04slotB\x06\n" +
+	"\x04slot\x18\f \x01(\v2\x11.swarmnet.v1.SlotB\x04\x90\xb5\x18\x04H\x00R\x04slot\x123\n" +
+	"\x06secret\x18\r \x01(\v2\x13.swarmnet.v1.SecretB\x04\x90\xb5\x18\x04H\x00R\x06secretB\x06\n" +
 	"\x04item\"\x82\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -4025,7 +4224,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -4053,67 +4252,70 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*SetUpdateStatus)(nil),       // 23: swarmnet.v1.SetUpdateStatus
 	(*ReleaseSlot)(nil),           // 24: swarmnet.v1.ReleaseSlot
 	(*RebalanceService)(nil),      // 25: swarmnet.v1.RebalanceService
-	(*GiveUpTask)(nil),            // 26: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 27: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 28: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 29: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 30: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 31: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 32: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 33: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 34: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 35: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 36: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 37: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 38: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 39: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 40: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 41: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 42: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 43: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
-	(*Origin)(nil),                // 45: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 46: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 47: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 48: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 49: swarmnet.v1.Node
-	(*Network)(nil),               // 50: swarmnet.v1.Network
-	(*Service)(nil),               // 51: swarmnet.v1.Service
-	(*Task)(nil),                  // 52: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 53: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 54: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 55: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 56: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 57: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 58: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 59: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 60: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 61: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 62: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 63: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 64: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 65: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 66: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 67: swarmnet.v1.UpdateStatus
-	(*Endpoint)(nil),              // 68: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 69: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 70: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 71: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 72: google.protobuf.Duration
-	(*Slot)(nil),                  // 73: swarmnet.v1.Slot
+	(*PutSecret)(nil),             // 26: swarmnet.v1.PutSecret
+	(*RemoveSecret)(nil),          // 27: swarmnet.v1.RemoveSecret
+	(*GiveUpTask)(nil),            // 28: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 29: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 30: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 31: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 32: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 33: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 34: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 35: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 36: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 37: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 38: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 39: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 40: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 41: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 42: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 43: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 44: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 45: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 46: google.protobuf.Timestamp
+	(*Origin)(nil),                // 47: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 48: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 49: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 50: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 51: swarmnet.v1.Node
+	(*Network)(nil),               // 52: swarmnet.v1.Network
+	(*Service)(nil),               // 53: swarmnet.v1.Service
+	(*Task)(nil),                  // 54: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 55: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 56: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 57: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 58: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 59: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 60: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 61: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 62: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 63: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 64: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 65: swarmnet.v1.Subnet
+	(*ServiceSpec)(nil),           // 66: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 67: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 68: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 69: swarmnet.v1.UpdateStatus
+	(*Secret)(nil),                // 70: swarmnet.v1.Secret
+	(*Endpoint)(nil),              // 71: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 72: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 73: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 74: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
+	(*Slot)(nil),                  // 76: swarmnet.v1.Slot
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	44, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	46, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	45, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	46, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	47, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	47, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	48, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	49, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	48, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	50, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,  // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,  // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	49, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	51, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,  // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,  // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,  // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -4126,76 +4328,80 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18, // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14, // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16, // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	50, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	52, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19, // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	51, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	53, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	20, // 26: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
 	21, // 27: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
 	22, // 28: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
 	23, // 29: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
 	24, // 30: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
 	25, // 31: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	52, // 32: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	27, // 33: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	28, // 34: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	29, // 35: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	30, // 36: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	31, // 37: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	26, // 38: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	34, // 39: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	35, // 40: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	32, // 41: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	36, // 42: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	53, // 43: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,  // 44: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	47, // 45: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	54, // 46: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	49, // 47: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	55, // 48: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	56, // 49: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	57, // 50: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	57, // 51: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	58, // 52: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	54, // 53: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	59, // 54: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	60, // 55: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	61, // 56: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	44, // 57: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	62, // 58: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	63, // 59: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	64, // 60: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	65, // 61: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	66, // 62: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	67, // 63: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	44, // 64: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	68, // 65: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	69, // 66: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	70, // 67: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	33, // 68: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	52, // 69: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	68, // 70: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	71, // 71: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	72, // 72: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	71, // 73: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	38, // 74: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	40, // 75: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	46, // 76: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	49, // 77: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	50, // 78: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	51, // 79: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	52, // 80: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	68, // 81: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	41, // 82: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	42, // 83: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	43, // 84: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	53, // 85: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	73, // 86: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	37, // 87: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	26, // 32: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
+	27, // 33: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
+	54, // 34: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	29, // 35: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	30, // 36: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	31, // 37: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	32, // 38: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	33, // 39: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	28, // 40: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	36, // 41: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	37, // 42: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	34, // 43: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	38, // 44: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	55, // 45: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,  // 46: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	49, // 47: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	56, // 48: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	51, // 49: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	57, // 50: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	58, // 51: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	59, // 52: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	59, // 53: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	60, // 54: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	56, // 55: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	61, // 56: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	62, // 57: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	63, // 58: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	46, // 59: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	64, // 60: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	65, // 61: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	66, // 62: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	67, // 63: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	68, // 64: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	69, // 65: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	70, // 66: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	46, // 67: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	71, // 68: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	72, // 69: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	73, // 70: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	35, // 71: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	54, // 72: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	71, // 73: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	74, // 74: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	75, // 75: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	74, // 76: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	40, // 77: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	42, // 78: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	48, // 79: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	51, // 80: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	52, // 81: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	53, // 82: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	54, // 83: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	71, // 84: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	43, // 85: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	44, // 86: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	45, // 87: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	55, // 88: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	76, // 89: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	70, // 90: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	39, // 91: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	92, // [92:92] is the sub-list for method output_type
+	92, // [92:92] is the sub-list for method input_type
+	92, // [92:92] is the sub-list for extension type_name
+	92, // [92:92] is the sub-list for extension extendee
+	0,  // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -4207,6 +4413,7 @@ func file_swarmnet_v1_command_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
+	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_command_proto_msgTypes[1].OneofWrappers = []any{
 		(*Command_CreateCluster)(nil),
 		(*Command_UpdateCluster)(nil),
@@ -4247,6 +4454,9 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_SetUpdateStatus)(nil),
 		(*Command_ReleaseSlot)(nil),
 		(*Command_RebalanceService)(nil),
+		(*Command_PutSecret)(nil),
+		(*Command_RemoveSecret)(nil),
+		(*Command_PruneSecrets)(nil),
 		(*Command_CreateTask)(nil),
 		(*Command_AllocateTask)(nil),
 		(*Command_AssignTask)(nil),
@@ -4265,7 +4475,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[39].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[41].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -4278,6 +4488,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*SnapshotItem_Footer)(nil),
 		(*SnapshotItem_AdminCert)(nil),
 		(*SnapshotItem_Slot)(nil),
+		(*SnapshotItem_Secret)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4285,7 +4496,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   44,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

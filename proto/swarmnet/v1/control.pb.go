@@ -1402,7 +1402,9 @@ func (*RemoveNetworkResponse) Descriptor() ([]byte, []int) {
 type CreateServiceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Settings of the service.
-	Spec          *ServiceSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	Spec *ServiceSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	// Login for the registry of its image, as in SetServiceLogin. Absent: each node uses its own.
+	Login         *ServiceLogin `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1440,6 +1442,13 @@ func (*CreateServiceRequest) Descriptor() ([]byte, []int) {
 func (x *CreateServiceRequest) GetSpec() *ServiceSpec {
 	if x != nil {
 		return x.Spec
+	}
+	return nil
+}
+
+func (x *CreateServiceRequest) GetLogin() *ServiceLogin {
+	if x != nil {
+		return x.Login
 	}
 	return nil
 }
@@ -2362,8 +2371,8 @@ type Event struct {
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Time of the change.
 	At *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
-	// Type of the object: "cluster", "node", "network", "service", "task", "endpoint" or "admin-cert". In events of a
-	// single node: "node", "network" or "sandbox".
+	// Type of the object: "cluster", "node", "network", "service", "task", "endpoint", "slot", "secret", "config",
+	// "login" or "admin-cert". In events of a single node: "node", "network" or "sandbox".
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// "create", "update" or "remove". In events of a single node also "start", "stop", "die", "rename", "connect",
 	// "disconnect", and "drift" if the node has repaired its kernel state.
@@ -2679,7 +2688,7 @@ var File_swarmnet_v1_control_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\"\x1d\n" +
+	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"\x1d\n" +
 	"\tObjectRef\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\"V\n" +
 	"\x12ReleaseSlotRequest\x12\x18\n" +
@@ -2769,9 +2778,10 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\bnetworks\x18\x01 \x03(\v2\x14.swarmnet.v1.NetworkR\bnetworks\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x17\n" +
-	"\x15RemoveNetworkResponse\"D\n" +
+	"\x15RemoveNetworkResponse\"u\n" +
 	"\x14CreateServiceRequest\x12,\n" +
-	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\"\xad\x01\n" +
+	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12/\n" +
+	"\x05login\x18\x02 \x01(\v2\x19.swarmnet.v1.ServiceLoginR\x05login\"\xad\x01\n" +
 	"\x14UpdateServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
@@ -2866,7 +2876,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\xd6\x12\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\x9f\x16\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -2897,7 +2907,12 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"GetService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
 	"\vWaitService\x12\x1f.swarmnet.v1.WaitServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12V\n" +
-	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
+	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
+	"\tPutSecret\x12\x1d.swarmnet.v1.PutSecretRequest\x1a\x1e.swarmnet.v1.PutSecretResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12[\n" +
+	"\vListSecrets\x12\x1f.swarmnet.v1.ListSecretsRequest\x1a .swarmnet.v1.ListSecretsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12J\n" +
+	"\tGetSecret\x12\x1d.swarmnet.v1.GetSecretRequest\x1a\x13.swarmnet.v1.Secret\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
+	"\fRemoveSecret\x12 .swarmnet.v1.RemoveSecretRequest\x1a!.swarmnet.v1.RemoveSecretResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12g\n" +
+	"\x0fSetServiceLogin\x12#.swarmnet.v1.SetServiceLoginRequest\x1a$.swarmnet.v1.SetServiceLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
 	"\vServiceLogs\x12\x1f.swarmnet.v1.ServiceLogsRequest\x1a\x1b.swarmnet.v1.ServiceLogLine\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01\x12U\n" +
 	"\tListTasks\x12\x1d.swarmnet.v1.ListTasksRequest\x1a\x1e.swarmnet.v1.ListTasksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12a\n" +
 	"\rListEndpoints\x12!.swarmnet.v1.ListEndpointsRequest\x1a\".swarmnet.v1.ListEndpointsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
@@ -2970,15 +2985,26 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*NetworkSpec)(nil),               // 50: swarmnet.v1.NetworkSpec
 	(*Network)(nil),                   // 51: swarmnet.v1.Network
 	(*ServiceSpec)(nil),               // 52: swarmnet.v1.ServiceSpec
-	(ServiceMode)(0),                  // 53: swarmnet.v1.ServiceMode
-	(*timestamppb.Timestamp)(nil),     // 54: google.protobuf.Timestamp
-	(DesiredState)(0),                 // 55: swarmnet.v1.DesiredState
-	(TaskState)(0),                    // 56: swarmnet.v1.TaskState
-	(*Task)(nil),                      // 57: swarmnet.v1.Task
-	(*Endpoint)(nil),                  // 58: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                   // 59: swarmnet.v1.Cluster
-	(*Origin)(nil),                    // 60: swarmnet.v1.Origin
-	(*NodeDiff)(nil),                  // 61: swarmnet.v1.NodeDiff
+	(*ServiceLogin)(nil),              // 53: swarmnet.v1.ServiceLogin
+	(ServiceMode)(0),                  // 54: swarmnet.v1.ServiceMode
+	(*timestamppb.Timestamp)(nil),     // 55: google.protobuf.Timestamp
+	(DesiredState)(0),                 // 56: swarmnet.v1.DesiredState
+	(TaskState)(0),                    // 57: swarmnet.v1.TaskState
+	(*Task)(nil),                      // 58: swarmnet.v1.Task
+	(*Endpoint)(nil),                  // 59: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                   // 60: swarmnet.v1.Cluster
+	(*Origin)(nil),                    // 61: swarmnet.v1.Origin
+	(*PutSecretRequest)(nil),          // 62: swarmnet.v1.PutSecretRequest
+	(*ListSecretsRequest)(nil),        // 63: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),          // 64: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),       // 65: swarmnet.v1.RemoveSecretRequest
+	(*SetServiceLoginRequest)(nil),    // 66: swarmnet.v1.SetServiceLoginRequest
+	(*NodeDiff)(nil),                  // 67: swarmnet.v1.NodeDiff
+	(*PutSecretResponse)(nil),         // 68: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),       // 69: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                    // 70: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),      // 71: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),   // 72: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	4,  // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
@@ -3001,90 +3027,101 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	50, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
 	51, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
 	52, // 19: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	52, // 20: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	42, // 21: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	53, // 22: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	40, // 23: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	44, // 24: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	54, // 25: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	54, // 26: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	55, // 27: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	56, // 28: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	57, // 29: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	58, // 30: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	58, // 31: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	54, // 32: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	54, // 33: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	54, // 34: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	59, // 35: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	48, // 36: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	51, // 37: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	40, // 38: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	57, // 39: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	58, // 40: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	60, // 41: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	38, // 42: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	5,  // 43: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	6,  // 44: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	7,  // 45: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	9,  // 46: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,  // 47: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	12, // 48: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	14, // 49: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,  // 50: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	17, // 51: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	18, // 52: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,  // 53: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	20, // 54: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	21, // 55: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,  // 56: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	0,  // 57: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	24, // 58: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	25, // 59: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,  // 60: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	2,  // 61: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,  // 62: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	26, // 63: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,  // 64: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	28, // 65: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,  // 66: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	30, // 67: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	32, // 68: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	34, // 69: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	36, // 70: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	59, // 71: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	59, // 72: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	8,  // 73: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	10, // 74: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	11, // 75: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	13, // 76: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	16, // 77: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	48, // 78: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	48, // 79: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	19, // 80: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	61, // 81: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	51, // 82: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	22, // 83: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	51, // 84: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	23, // 85: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	40, // 86: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	40, // 87: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	40, // 88: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	3,  // 89: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	40, // 90: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	27, // 91: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	40, // 92: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	40, // 93: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	29, // 94: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	31, // 95: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	33, // 96: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	35, // 97: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	37, // 98: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	71, // [71:99] is the sub-list for method output_type
-	43, // [43:71] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	53, // 20: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.ServiceLogin
+	52, // 21: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	42, // 22: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	54, // 23: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	40, // 24: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	44, // 25: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	55, // 26: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	55, // 27: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	56, // 28: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	57, // 29: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	58, // 30: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	59, // 31: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	59, // 32: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	55, // 33: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	55, // 34: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	55, // 35: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	60, // 36: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	48, // 37: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	51, // 38: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	40, // 39: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	58, // 40: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	59, // 41: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	61, // 42: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	38, // 43: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	5,  // 44: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	6,  // 45: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	7,  // 46: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	9,  // 47: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,  // 48: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	12, // 49: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	14, // 50: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,  // 51: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	17, // 52: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	18, // 53: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,  // 54: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	20, // 55: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	21, // 56: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,  // 57: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	0,  // 58: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	24, // 59: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	25, // 60: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,  // 61: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	2,  // 62: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,  // 63: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	26, // 64: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,  // 65: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	28, // 66: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,  // 67: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	62, // 68: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	63, // 69: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	64, // 70: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	65, // 71: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	66, // 72: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	30, // 73: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	32, // 74: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	34, // 75: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	36, // 76: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	60, // 77: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	60, // 78: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	8,  // 79: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	10, // 80: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	11, // 81: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	13, // 82: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	16, // 83: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	48, // 84: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	48, // 85: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	19, // 86: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	67, // 87: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	51, // 88: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	22, // 89: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	51, // 90: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	23, // 91: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	40, // 92: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	40, // 93: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	40, // 94: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	3,  // 95: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	40, // 96: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	27, // 97: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	40, // 98: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	40, // 99: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	29, // 100: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	68, // 101: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	69, // 102: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	70, // 103: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	71, // 104: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	72, // 105: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	31, // 106: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	33, // 107: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	35, // 108: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	37, // 109: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	77, // [77:110] is the sub-list for method output_type
+	44, // [44:77] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -3094,6 +3131,7 @@ func file_swarmnet_v1_control_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_objects_proto_init()
+	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_control_proto_msgTypes[37].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),

@@ -43,6 +43,11 @@ const (
 	Control_GetService_FullMethodName        = "/swarmnet.v1.Control/GetService"
 	Control_WaitService_FullMethodName       = "/swarmnet.v1.Control/WaitService"
 	Control_RemoveService_FullMethodName     = "/swarmnet.v1.Control/RemoveService"
+	Control_PutSecret_FullMethodName         = "/swarmnet.v1.Control/PutSecret"
+	Control_ListSecrets_FullMethodName       = "/swarmnet.v1.Control/ListSecrets"
+	Control_GetSecret_FullMethodName         = "/swarmnet.v1.Control/GetSecret"
+	Control_RemoveSecret_FullMethodName      = "/swarmnet.v1.Control/RemoveSecret"
+	Control_SetServiceLogin_FullMethodName   = "/swarmnet.v1.Control/SetServiceLogin"
 	Control_ServiceLogs_FullMethodName       = "/swarmnet.v1.Control/ServiceLogs"
 	Control_ListTasks_FullMethodName         = "/swarmnet.v1.Control/ListTasks"
 	Control_ListEndpoints_FullMethodName     = "/swarmnet.v1.Control/ListEndpoints"
@@ -141,6 +146,19 @@ type ControlClient interface {
 	WaitService(ctx context.Context, in *WaitServiceRequest, opts ...grpc.CallOption) (*Service, error)
 	// RemoveService removes a service. Its tasks are stopped after the call.
 	RemoveService(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveServiceResponse, error)
+	// PutSecret creates a secret or a config, or gives it a new version. Each service that has an older version is then
+	// updated, but no job: a job gets the newest version when it runs again. It needs feature level 4.
+	PutSecret(ctx context.Context, in *PutSecretRequest, opts ...grpc.CallOption) (*PutSecretResponse, error)
+	// ListSecrets returns all secrets or all configs.
+	ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error)
+	// GetSecret returns a secret without its content, or a config.
+	GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*Secret, error)
+	// RemoveSecret removes a secret or a config that no service or task uses. If its last tasks are being stopped, it
+	// waits for them, for at most 30 seconds.
+	RemoveSecret(ctx context.Context, in *RemoveSecretRequest, opts ...grpc.CallOption) (*RemoveSecretResponse, error)
+	// SetServiceLogin stores a login for the nodes of a service, until that is removed. It replaces no task. It needs
+	// feature level 4.
+	SetServiceLogin(ctx context.Context, in *SetServiceLoginRequest, opts ...grpc.CallOption) (*SetServiceLoginResponse, error)
 	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. Existing
 	// lines are ordered by time, followed ones within each task. A node that cannot be asked is left out,
 	// and a ServiceLogLine with an error says so.
@@ -402,6 +420,56 @@ func (c *controlClient) RemoveService(ctx context.Context, in *ObjectRef, opts .
 	return out, nil
 }
 
+func (c *controlClient) PutSecret(ctx context.Context, in *PutSecretRequest, opts ...grpc.CallOption) (*PutSecretResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PutSecretResponse)
+	err := c.cc.Invoke(ctx, Control_PutSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ListSecrets(ctx context.Context, in *ListSecretsRequest, opts ...grpc.CallOption) (*ListSecretsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListSecretsResponse)
+	err := c.cc.Invoke(ctx, Control_ListSecrets_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) GetSecret(ctx context.Context, in *GetSecretRequest, opts ...grpc.CallOption) (*Secret, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Secret)
+	err := c.cc.Invoke(ctx, Control_GetSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) RemoveSecret(ctx context.Context, in *RemoveSecretRequest, opts ...grpc.CallOption) (*RemoveSecretResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RemoveSecretResponse)
+	err := c.cc.Invoke(ctx, Control_RemoveSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) SetServiceLogin(ctx context.Context, in *SetServiceLoginRequest, opts ...grpc.CallOption) (*SetServiceLoginResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetServiceLoginResponse)
+	err := c.cc.Invoke(ctx, Control_SetServiceLogin_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) ServiceLogs(ctx context.Context, in *ServiceLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ServiceLogLine], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Control_ServiceDesc.Streams[0], Control_ServiceLogs_FullMethodName, cOpts...)
@@ -552,6 +620,19 @@ type ControlServer interface {
 	WaitService(context.Context, *WaitServiceRequest) (*Service, error)
 	// RemoveService removes a service. Its tasks are stopped after the call.
 	RemoveService(context.Context, *ObjectRef) (*RemoveServiceResponse, error)
+	// PutSecret creates a secret or a config, or gives it a new version. Each service that has an older version is then
+	// updated, but no job: a job gets the newest version when it runs again. It needs feature level 4.
+	PutSecret(context.Context, *PutSecretRequest) (*PutSecretResponse, error)
+	// ListSecrets returns all secrets or all configs.
+	ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error)
+	// GetSecret returns a secret without its content, or a config.
+	GetSecret(context.Context, *GetSecretRequest) (*Secret, error)
+	// RemoveSecret removes a secret or a config that no service or task uses. If its last tasks are being stopped, it
+	// waits for them, for at most 30 seconds.
+	RemoveSecret(context.Context, *RemoveSecretRequest) (*RemoveSecretResponse, error)
+	// SetServiceLogin stores a login for the nodes of a service, until that is removed. It replaces no task. It needs
+	// feature level 4.
+	SetServiceLogin(context.Context, *SetServiceLoginRequest) (*SetServiceLoginResponse, error)
 	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. Existing
 	// lines are ordered by time, followed ones within each task. A node that cannot be asked is left out,
 	// and a ServiceLogLine with an error says so.
@@ -644,6 +725,21 @@ func (UnimplementedControlServer) WaitService(context.Context, *WaitServiceReque
 }
 func (UnimplementedControlServer) RemoveService(context.Context, *ObjectRef) (*RemoveServiceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveService not implemented")
+}
+func (UnimplementedControlServer) PutSecret(context.Context, *PutSecretRequest) (*PutSecretResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PutSecret not implemented")
+}
+func (UnimplementedControlServer) ListSecrets(context.Context, *ListSecretsRequest) (*ListSecretsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSecrets not implemented")
+}
+func (UnimplementedControlServer) GetSecret(context.Context, *GetSecretRequest) (*Secret, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetSecret not implemented")
+}
+func (UnimplementedControlServer) RemoveSecret(context.Context, *RemoveSecretRequest) (*RemoveSecretResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RemoveSecret not implemented")
+}
+func (UnimplementedControlServer) SetServiceLogin(context.Context, *SetServiceLoginRequest) (*SetServiceLoginResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetServiceLogin not implemented")
 }
 func (UnimplementedControlServer) ServiceLogs(*ServiceLogsRequest, grpc.ServerStreamingServer[ServiceLogLine]) error {
 	return status.Error(codes.Unimplemented, "method ServiceLogs not implemented")
@@ -1110,6 +1206,96 @@ func _Control_RemoveService_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_PutSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PutSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).PutSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_PutSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).PutSecret(ctx, req.(*PutSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ListSecrets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSecretsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ListSecrets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ListSecrets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ListSecrets(ctx, req.(*ListSecretsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_GetSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).GetSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_GetSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).GetSecret(ctx, req.(*GetSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_RemoveSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RemoveSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).RemoveSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_RemoveSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).RemoveSecret(ctx, req.(*RemoveSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_SetServiceLogin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetServiceLoginRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).SetServiceLogin(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_SetServiceLogin_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).SetServiceLogin(ctx, req.(*SetServiceLoginRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_ServiceLogs_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ServiceLogsRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -1270,6 +1456,26 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveService",
 			Handler:    _Control_RemoveService_Handler,
+		},
+		{
+			MethodName: "PutSecret",
+			Handler:    _Control_PutSecret_Handler,
+		},
+		{
+			MethodName: "ListSecrets",
+			Handler:    _Control_ListSecrets_Handler,
+		},
+		{
+			MethodName: "GetSecret",
+			Handler:    _Control_GetSecret_Handler,
+		},
+		{
+			MethodName: "RemoveSecret",
+			Handler:    _Control_RemoveSecret_Handler,
+		},
+		{
+			MethodName: "SetServiceLogin",
+			Handler:    _Control_SetServiceLogin_Handler,
 		},
 		{
 			MethodName: "ListTasks",

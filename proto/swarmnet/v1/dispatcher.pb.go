@@ -2059,7 +2059,9 @@ type Assignments struct {
 	// Endpoints on these networks, on all nodes.
 	Endpoints []*PeerEndpoint `protobuf:"bytes,7,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
 	// Tasks of the node itself.
-	Tasks         []*Task `protobuf:"bytes,8,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Tasks []*Task `protobuf:"bytes,8,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	// Versions of secrets, configs and logins for those of these tasks that are about to start.
+	Secrets       []*Secret `protobuf:"bytes,9,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2150,6 +2152,13 @@ func (x *Assignments) GetTasks() []*Task {
 	return nil
 }
 
+func (x *Assignments) GetSecrets() []*Secret {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
 type AssignmentDelta struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Revision to which the delta applies. The agent must have exactly this one.
@@ -2165,9 +2174,11 @@ type AssignmentDelta struct {
 	// Ids of removed endpoints.
 	RemovedEndpoints []string `protobuf:"bytes,6,rep,name=removed_endpoints,json=removedEndpoints,proto3" json:"removed_endpoints,omitempty"`
 	// Ids of removed tasks.
-	RemovedTasks  []string `protobuf:"bytes,7,rep,name=removed_tasks,json=removedTasks,proto3" json:"removed_tasks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RemovedTasks []string `protobuf:"bytes,7,rep,name=removed_tasks,json=removedTasks,proto3" json:"removed_tasks,omitempty"`
+	// Ids of removed secrets.
+	RemovedSecrets []string `protobuf:"bytes,8,rep,name=removed_secrets,json=removedSecrets,proto3" json:"removed_secrets,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AssignmentDelta) Reset() {
@@ -2249,11 +2260,18 @@ func (x *AssignmentDelta) GetRemovedTasks() []string {
 	return nil
 }
 
+func (x *AssignmentDelta) GetRemovedSecrets() []string {
+	if x != nil {
+		return x.RemovedSecrets
+	}
+	return nil
+}
+
 var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\"=\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"=\n" +
 	"\x10ReportUseRequest\x12)\n" +
 	"\x03use\x18\x01 \x01(\v2\x17.swarmnet.v1.AddressUseR\x03use\"+\n" +
 	"\x11ReportUseResponse\x12\x16\n" +
@@ -2374,7 +2392,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12D\n" +
 	"\x10heartbeat_period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0fheartbeatPeriod\")\n" +
 	"\x11StatusesCommitted\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\xe0\x02\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\x8f\x03\n" +
 	"\vAssignments\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x122\n" +
 	"\acluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterViewR\acluster\x12\x12\n" +
@@ -2383,7 +2401,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\bnetworks\x18\x05 \x03(\v2\x14.swarmnet.v1.NetworkR\bnetworks\x120\n" +
 	"\bservices\x18\x06 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\x127\n" +
 	"\tendpoints\x18\a \x03(\v2\x19.swarmnet.v1.PeerEndpointR\tendpoints\x12'\n" +
-	"\x05tasks\x18\b \x03(\v2\x11.swarmnet.v1.TaskR\x05tasks\"\x9e\x02\n" +
+	"\x05tasks\x18\b \x03(\v2\x11.swarmnet.v1.TaskR\x05tasks\x12-\n" +
+	"\asecrets\x18\t \x03(\v2\x13.swarmnet.v1.SecretR\asecrets\"\xc7\x02\n" +
 	"\x0fAssignmentDelta\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12*\n" +
 	"\x03set\x18\x02 \x01(\v2\x18.swarmnet.v1.AssignmentsR\x03set\x12#\n" +
@@ -2391,7 +2410,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x10removed_networks\x18\x04 \x03(\tR\x0fremovedNetworks\x12)\n" +
 	"\x10removed_services\x18\x05 \x03(\tR\x0fremovedServices\x12+\n" +
 	"\x11removed_endpoints\x18\x06 \x03(\tR\x10removedEndpoints\x12#\n" +
-	"\rremoved_tasks\x18\a \x03(\tR\fremovedTasks2\x8f\x04\n" +
+	"\rremoved_tasks\x18\a \x03(\tR\fremovedTasks\x12'\n" +
+	"\x0fremoved_secrets\x18\b \x03(\tR\x0eremovedSecrets2\x8f\x04\n" +
 	"\n" +
 	"Dispatcher\x12M\n" +
 	"\aSession\x12\x19.swarmnet.v1.AgentMessage\x1a\x1b.swarmnet.v1.ManagerMessage\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12I\n" +
@@ -2467,6 +2487,7 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*Service)(nil),               // 48: swarmnet.v1.Service
 	(*PeerEndpoint)(nil),          // 49: swarmnet.v1.PeerEndpoint
 	(*Task)(nil),                  // 50: swarmnet.v1.Task
+	(*Secret)(nil),                // 51: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	31, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
@@ -2514,26 +2535,27 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	48, // 42: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
 	49, // 43: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
 	50, // 44: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	29, // 45: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	8,  // 46: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	2,  // 47: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	3,  // 48: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	6,  // 49: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	0,  // 50: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	23, // 51: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	19, // 52: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	16, // 53: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	5,  // 54: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	4,  // 55: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	7,  // 56: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	1,  // 57: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	24, // 58: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	22, // 59: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	53, // [53:60] is the sub-list for method output_type
-	46, // [46:53] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	51, // 45: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	29, // 46: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	8,  // 47: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	2,  // 48: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	3,  // 49: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	6,  // 50: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	0,  // 51: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	23, // 52: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	19, // 53: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	16, // 54: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	5,  // 55: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	4,  // 56: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	7,  // 57: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	1,  // 58: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	24, // 59: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	22, // 60: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	54, // [54:61] is the sub-list for method output_type
+	47, // [47:54] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -2546,6 +2568,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 	file_swarmnet_v1_diagnosis_proto_init()
 	file_swarmnet_v1_local_proto_init()
 	file_swarmnet_v1_objects_proto_init()
+	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_dispatcher_proto_msgTypes[8].OneofWrappers = []any{
 		(*AgentMessage_Hello)(nil),
 		(*AgentMessage_Heartbeat)(nil),

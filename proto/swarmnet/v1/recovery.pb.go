@@ -473,7 +473,9 @@ type BackupHeader struct {
 	// HOST:PORT of the managers.
 	Managers []string `protobuf:"bytes,5,rep,name=managers,proto3" json:"managers,omitempty"`
 	// Reason why the last changes may be missing, such as a lost quorum. Empty: the backup is complete.
-	Behind        string `protobuf:"bytes,6,opt,name=behind,proto3" json:"behind,omitempty"`
+	Behind string `protobuf:"bytes,6,opt,name=behind,proto3" json:"behind,omitempty"`
+	// Number of secrets and logins in the backup.
+	Secrets       uint32 `protobuf:"varint,7,opt,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +550,13 @@ func (x *BackupHeader) GetBehind() string {
 		return x.Behind
 	}
 	return ""
+}
+
+func (x *BackupHeader) GetSecrets() uint32 {
+	if x != nil {
+		return x.Secrets
+	}
+	return 0
 }
 
 // Successor is internal. It proves that the cluster was recreated by ForceNewCluster or Restore.
@@ -690,7 +699,7 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\rBackupRequest\"T\n" +
 	"\vBackupChunk\x121\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.swarmnet.v1.BackupHeaderR\x06header\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\xd2\x01\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\xec\x01\n" +
 	"\fBackupHeader\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x129\n" +
@@ -699,7 +708,8 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\tR\aversion\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x1a\n" +
 	"\bmanagers\x18\x05 \x03(\tR\bmanagers\x12\x16\n" +
-	"\x06behind\x18\x06 \x01(\tR\x06behind\"U\n" +
+	"\x06behind\x18\x06 \x01(\tR\x06behind\x12\x18\n" +
+	"\asecrets\x18\a \x01(\rR\asecrets\"U\n" +
 	"\tSuccessor\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x1c\n" +
 	"\tsignature\x18\x02 \x01(\fR\tsignature\x12\x14\n" +

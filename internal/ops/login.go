@@ -1,0 +1,96 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"oras.land/oras-go/v2/registry"
+	"oras.land/oras-go/v2/registry/remote/credentials"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// DockerLogins returns a Client.Logins that reads this user's Docker configuration, once for each registry. note gets a
+// warning for a registry without a login.
+func DockerLogins(note func(string)) func(context.Context, string) (swarmnet.Login, error) {
+	var mu sync.Mutex
+	known := map[string]swarmnet.Login{}
+	return func(ctx context.Context, host string) (l swarmnet.Login, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		l, ok := known[host]
+		if ok {
+			return l, nil
+		}
+		if l, err = dockerLogin(ctx, host); err != nil {
+			return l, fmt.Errorf("cannot read the login for %s: %w", host, err)
+		}
+		if known[host] = l; l == (swarmnet.Login{}) {
+			note(fmt.Sprintf("you have no login for %s, so none is stored: `docker login` makes one", host))
+		}
+		return l, nil
+	}
+}
+
+func dockerLogin(ctx context.Context, host string) (swarmnet.Login, error) {
+	dir := os.Getenv("DOCKER_CONFIG")
+	if dir == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return swarmnet.Login{}, err
+		}
+		dir = filepath.Join(home, ".docker")
+	}
+	store, err := credentials.NewStore(filepath.Join(dir, "config.json"), credentials.StoreOptions{})
+	if err != nil {
+		return swarmnet.Login{}, err
+	}
+	c, err := credentials.Credential(store)(ctx, registry.Reference{Registry: host}.Host())
+	if err != nil || c.Password == "" && c.RefreshToken == "" {
+		return swarmnet.Login{}, err
+	}
+	return swarmnet.Login{
+		Registry: host, Username: c.Username, Password: c.Password, IdentityToken: c.RefreshToken,
+	}, nil
+}
+
+// Login returns the login from Logins for the image of a container, which may be nil. Without one it returns the zero
+// value.
+func (c Client) Login(ctx context.Context, container *swarmnet.Container) (swarmnet.Login, error) {
+	if c.Logins == nil || container == nil {
+		return swarmnet.Login{}, nil
+	}
+	ref, err := swarmnet.ParseImage(container.Image)
+	if err != nil {
+		return swarmnet.Login{}, err
+	}
+	return c.Logins(ctx, ref.Registry)
+}
+
+// serviceLogin is Login for a request to the managers, which must be new enough to store it.
+func (c Client) serviceLogin(ctx context.Context, control pb.ControlClient, container *swarmnet.Container,
+) (*pb.ServiceLogin, error) {
+	l, err := c.Login(ctx, container)
+	if err != nil || l == (swarmnet.Login{}) {
+		return nil, err
+	}
+	return wire.ServiceLoginToProto(l), CheckClusterLevel(ctx, control, swarmnet.SecretLevel)
+}
+
+// StoreLogin gives a service the Login for the image of a container, if there is one. It replaces no task.
+func (c Client) StoreLogin(ctx context.Context, service string, container *swarmnet.Container) error {
+	control, err := c.control(ctx)
+	if err != nil {
+		return err
+	}
+	m, err := c.serviceLogin(ctx, control, container)
+	if err == nil && m != nil {
+		_, err = control.SetServiceLogin(ctx, &pb.SetServiceLoginRequest{Service: service, Login: m})
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+package ops
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// SecretPut is a request to store a secret or a config. See PutSecretRequest in the API.
+type SecretPut struct {
+	Kind      swarmnet.SecretKind
+	Name      string
+	Labels    map[string]string // they replace all others
+	Data      []byte            // empty: only the labels change
+	Templated bool
+	Mode      pb.PutSecretMode // the zero value creates or updates
+	// ExceptLabels selects the services that keep their version, as KEY or KEY=VALUE. The caller updates them itself.
+	ExceptLabels []string
+	DryRun       bool
+}
+
+// SecretStored is the result of a SecretPut. If Created and NewVersion are false, the content is unchanged.
+type SecretStored struct {
+	ID, Version         swarmnet.SecretID
+	Created, NewVersion bool
+	// Updated are the services whose update to Version has begun.
+	Updated []Change
+}
+
+// PutSecret creates a secret or a config, or gives it a new version. It updates the services that have another one.
+func (c Client) PutSecret(ctx context.Context, p SecretPut) (SecretStored, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return SecretStored{}, err
+	}
+	m, err := control.PutSecret(ctx, &pb.PutSecretRequest{
+		Kind: wire.SecretKindToProto(p.Kind), Name: p.Name, Labels: p.Labels, Data: p.Data, Templated: p.Templated,
+		Mode: p.Mode, ExceptLabels: p.ExceptLabels, DryRun: p.DryRun,
+	})
+	out := SecretStored{
+		ID: swarmnet.SecretID(m.GetId()), Version: swarmnet.SecretID(m.GetVersion()),
+		Created:    m.GetOutcome() == pb.PutSecretOutcome_PUT_SECRET_OUTCOME_CREATED,
+		NewVersion: m.GetOutcome() == pb.PutSecretOutcome_PUT_SECRET_OUTCOME_NEW_VERSION,
+	}
+	for _, s := range m.GetServices() {
+		out.Updated = append(out.Updated, Change{Service: s})
+	}
+	return out, err
+}
+
+// Secrets returns the secrets or the configs without their contents, sorted by name. If labels are given as KEY or
+// KEY=VALUE, they have one of them. Managers of an older version have none.
+func (c Client) Secrets(ctx context.Context, kind swarmnet.SecretKind, labels ...string) ([]swarmnet.Secret, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := allPages(func(token string) ([]*pb.Secret, string, error) {
+		r, err := control.ListSecrets(ctx, &pb.ListSecretsRequest{
+			Kind: wire.SecretKindToProto(kind), Labels: labels, PageSize: pageSize, PageToken: token,
+		})
+		return r.GetSecrets(), r.GetNextPageToken(), err
+	})
+	if err != nil && status.Code(err) != codes.Unimplemented {
+		return nil, err
+	}
+	out := make([]swarmnet.Secret, len(list))
+	for i, m := range list {
+		if out[i], err = wire.SecretFromProto(m); err != nil {
+			return nil, err
+		}
+	}
+	ordered.SortBy(out, func(s swarmnet.Secret) string { return ordered.NaturalKey(s.Name) })
+	return out, nil
+}
+
+// Secret returns the secret or the config with a name or an id. Only the newest version of a config has its content.
+func (c Client) Secret(ctx context.Context, kind swarmnet.SecretKind, ref string) (swarmnet.Secret, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return swarmnet.Secret{}, err
+	}
+	m, err := control.GetSecret(ctx, &pb.GetSecretRequest{Kind: wire.SecretKindToProto(kind), Ref: ref})
+	if err != nil {
+		return swarmnet.Secret{}, err
+	}
+	return wire.SecretFromProto(m)
+}
+
+// RemoveSecret removes a secret or a config, and waits for tasks that are being stopped. If the previous spec of a
+// service names it, force is required.
+func (c Client) RemoveSecret(ctx context.Context, kind swarmnet.SecretKind, ref string, force bool) error {
+	control, err := c.control(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = control.RemoveSecret(ctx,
+		&pb.RemoveSecretRequest{Kind: wire.SecretKindToProto(kind), Ref: ref, Force: force})
+	return err
+}

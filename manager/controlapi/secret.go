@@ -1,0 +1,241 @@
+package controlapi
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/secrets"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+const (
+	// maxLogin has room for long tokens, and lets a login share the log entry of its service.
+	maxLogin = 64 << 10 // bytes
+	// maxSecretBytes limits the contents of all secrets, configs and logins, because one message may have to take them
+	// to a node.
+	maxSecretBytes = 128 << 20
+)
+
+func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.PutSecretResponse, error) {
+	cmd, err := putSecret(req)
+	if err != nil {
+		return nil, err
+	}
+	before, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d := state.NewDraft(before, time.Now())
+	result, after := d.Do(cmd), d.View()
+	if err := cmp.Or(Rejection(result), checkSecretBytes(before, after)); err != nil {
+		return nil, err
+	}
+	if result.Changed && !req.GetDryRun() {
+		if after, result, err = s.write(ctx, cmd); err != nil {
+			return nil, err
+		}
+	}
+	old, existed := before.SecretByName(cmd.Secret.Kind, cmd.Secret.Name)
+	now, _ := after.SecretByName(cmd.Secret.Kind, cmd.Secret.Name)
+	out := &pb.PutSecretResponse{Id: cmp.Or(string(now.ID), result.ID), Version: result.ID}
+	switch {
+	case !existed:
+		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_CREATED
+	case string(old.Newest().ID) != result.ID:
+		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_NEW_VERSION
+	default:
+		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_UNCHANGED
+	}
+	for v := range after.Services() {
+		if result.Changed && v.SpecUpdated == result.Revision {
+			out.Services = append(out.Services, wire.ServiceToProto(v))
+		}
+	}
+	return out, nil
+}
+
+// putSecret returns the command for a request.
+func putSecret(req *pb.PutSecretRequest) (c state.PutSecret, err error) {
+	c = state.PutSecret{
+		Secret:       swarmnet.Secret{Name: req.GetName(), Labels: req.GetLabels()},
+		MustBeNew:    req.GetMode() == pb.PutSecretMode_PUT_SECRET_MODE_CREATE,
+		MustExist:    req.GetMode() == pb.PutSecretMode_PUT_SECRET_MODE_UPDATE,
+		ExceptLabels: req.GetExceptLabels(),
+	}
+	if c.Secret.Kind, err = wire.SecretKindFromProto(req.GetKind()); err != nil {
+		return c, malformed(err)
+	}
+	if len(req.GetData()) > 0 {
+		c.Secret.Versions = newVersion(req.GetData(), req.GetTemplated())
+	}
+	if err = cmp.Or(c.Secret.Validate(), limits.Secret(c.Secret).Check()); err == nil {
+		err = secrets.CheckTemplate(c.Secret)
+	}
+	if err != nil {
+		return c, status.Error(codes.InvalidArgument, err.Error())
+	}
+	return c, nil
+}
+
+func newVersion(data []byte, templated bool) []swarmnet.SecretVersion {
+	return []swarmnet.SecretVersion{{ID: swarmnet.SecretID(swarmnet.NewID()), Data: data, Templated: templated}}
+}
+
+// checkSecretBytes refuses a change that takes the contents above maxSecretBytes.
+func checkSecretBytes(before, after *state.State) error {
+	sum := func(v *state.State) (n int) {
+		for s := range v.Secrets() {
+			n += s.Size()
+		}
+		return n
+	}
+	if n := sum(after); n <= maxSecretBytes || n <= sum(before) {
+		return nil
+	}
+	return status.Errorf(codes.FailedPrecondition, "all secrets and configs together may have %d MiB: "+
+		"remove some, and keep large files in images or volumes", maxSecretBytes>>20)
+}
+
+// withoutContents converts a secret for an answer.
+func withoutContents(s swarmnet.Secret) *pb.Secret {
+	m := wire.SecretToProto(s)
+	for _, v := range m.GetVersions() {
+		v.Data = nil
+	}
+	return m
+}
+
+func (s *Server) ListSecrets(ctx context.Context, req *pb.ListSecretsRequest) (*pb.ListSecretsResponse, error) {
+	kind, err := wire.SecretKindFromProto(req.GetKind())
+	if err != nil {
+		return nil, malformed(err)
+	}
+	p, err := s.page(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	all := filter(p.v.Secrets(), func(v swarmnet.Secret) bool {
+		return v.Kind == kind && matchesPrefix(req.GetIdPrefixes(), string(v.ID)) &&
+			matchesPrefix(req.GetNamePrefixes(), v.Name) && matchesLabel(req.GetLabels(), v.Labels)
+	})
+	out := &pb.ListSecretsResponse{Revision: p.v.Revision()}
+	fillPage(s, p, all, into(&out.Secrets, withoutContents))
+	out.NextPageToken = p.next
+	return out, nil
+}
+
+func (s *Server) findSecret(ctx context.Context, k pb.SecretKind, ref string) (swarmnet.Secret, error) {
+	kind, err := wire.SecretKindFromProto(k)
+	if err != nil {
+		return swarmnet.Secret{}, malformed(err)
+	}
+	v, err := s.read(ctx)
+	if err != nil {
+		return swarmnet.Secret{}, err
+	}
+	return found(v.FindSecret(kind, ref))
+}
+
+func (s *Server) GetSecret(ctx context.Context, req *pb.GetSecretRequest) (*pb.Secret, error) {
+	secret, err := s.findSecret(ctx, req.GetKind(), req.GetRef())
+	if err != nil {
+		return nil, err
+	}
+	m := withoutContents(secret)
+	if secret.Kind == swarmnet.KindConfig {
+		m.Versions[len(m.Versions)-1].Data = secret.Newest().Data
+	}
+	return m, nil
+}
+
+func (s *Server) RemoveSecret(ctx context.Context, req *pb.RemoveSecretRequest) (*pb.RemoveSecretResponse, error) {
+	secret, err := s.findSecret(ctx, req.GetKind(), req.GetRef())
+	if err != nil {
+		return nil, err
+	}
+	s.awaitEndingUsers(ctx, func(v *state.State) []string {
+		u := v.UsersOf(secret)
+		if len(u.Specs) > 0 || len(u.Previous) > 0 && !req.GetForce() {
+			return nil
+		}
+		return u.Tasks
+	})
+	if _, _, err := s.write(ctx, state.RemoveSecret{ID: secret.ID, Force: req.GetForce()}); err != nil {
+		return nil, err
+	}
+	return &pb.RemoveSecretResponse{}, nil
+}
+
+func (s *Server) SetServiceLogin(ctx context.Context, req *pb.SetServiceLoginRequest,
+) (*pb.SetServiceLoginResponse, error) {
+	v, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	svc, err := found(v.FindService(req.GetService()))
+	if err != nil {
+		return nil, err
+	}
+	cmd, err := putLogin(svc.ID, req.GetLogin())
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := s.write(ctx, cmd); err != nil {
+		return nil, err
+	}
+	return &pb.SetServiceLoginResponse{}, nil
+}
+
+// putLogin returns the command that stores a service's login.
+func putLogin(service swarmnet.ServiceID, m *pb.ServiceLogin) (state.Command, error) {
+	if ref, err := swarmnet.ParseImage(m.GetRegistry() + "/image"); err != nil || ref.Registry != m.GetRegistry() {
+		return nil, status.Error(codes.InvalidArgument, "a login needs a registry such as docker.io or HOST:PORT")
+	}
+	if proto.Size(m) > maxLogin {
+		return nil, status.Errorf(codes.InvalidArgument, "a login may have %d KiB", maxLogin>>10)
+	}
+	return state.PutSecret{Secret: swarmnet.Secret{
+		Kind: swarmnet.KindLogin, Name: swarmnet.LoginName(service, m.GetRegistry()),
+		Versions: newVersion(wire.LoginData(m), false),
+	}}, nil
+}
+
+// resolveSecrets completes the names and versions of a spec's secrets and configs. old is the current spec, or nil.
+//
+// A job runs again when its task spec changes. So it keeps its versions if nothing else changes, and otherwise gets the
+// newest ones.
+func resolveSecrets(v *state.State, spec, old *swarmnet.ServiceSpec) error {
+	refs, job := spec.Task.Secrets, old != nil && spec.Mode.IsJob()
+	for i, ref := range refs {
+		secret, r := v.FindSecret(ref.Kind, ref.Name)
+		if r != nil {
+			return rejected(r)
+		}
+		if refs[i].Name = secret.Name; ref.Version == "" || job {
+			refs[i].Version = secret.Newest().ID
+		}
+	}
+	if !job || len(refs) != len(old.Task.Secrets) {
+		return nil
+	}
+	same := spec.Task
+	same.Secrets = slices.Clone(refs)
+	for i := range refs {
+		same.Secrets[i].Version = old.Task.Secrets[i].Version
+	}
+	if reflect.DeepEqual(same, old.Task) {
+		spec.Task = same
+	}
+	return nil
+}

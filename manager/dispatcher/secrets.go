@@ -1,0 +1,40 @@
+package dispatcher
+
+import (
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/secrets"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// addSecrets adds the versions and the login that a task of the set needs for its start.
+func addSecrets(s *state.State, a swarmnet.AssignmentSet, t swarmnet.Task) {
+	if !secrets.Needed(t) {
+		return
+	}
+	if self, _ := s.Node(a.Self); self.Description.FeatureLevel < swarmnet.SecretLevel {
+		return
+	}
+	add := func(secret swarmnet.Secret, v swarmnet.SecretVersion) {
+		sent := a.Secrets[secret.ID]
+		sent.ID, sent.Kind, sent.Name = secret.ID, secret.Kind, secret.Name
+		if _, there := sent.Version(v.ID); !there {
+			sent.Versions = append(sent.Versions, v)
+			a.Secrets[sent.ID] = sent
+		}
+	}
+	if login, ok := s.LoginOf(t); ok {
+		add(login, login.Newest())
+	}
+	for _, ref := range t.Spec.Secrets {
+		secret, _ := s.SecretByName(ref.Kind, ref.Name)
+		v, ok := secret.Version(ref.Version)
+		if ok {
+			add(secret, v)
+		}
+		if v.Templated && !t.Spec.Templates {
+			service, _ := s.Service(t.Service)
+			t.ServiceLabels = service.Spec.Labels
+			a.Tasks[t.ID] = t
+		}
+	}
+}

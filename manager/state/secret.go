@@ -1,0 +1,90 @@
+package state
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// leastIDPrefix is the length from which the beginning of an id refers to a secret. A short name that does not exist
+// must not lead to another secret.
+const leastIDPrefix = 4
+
+// Secrets iterates over all secrets, configs and logins by id.
+func (s *State) Secrets() iter.Seq[swarmnet.Secret] { return values(&s.secrets) }
+
+// SecretByName returns the secret of a kind with a name.
+func (s *State) SecretByName(k swarmnet.SecretKind, name string) (swarmnet.Secret, bool) {
+	id, _ := s.index[bySecretName].get(secretKey(k, name))
+	return value(&s.secrets, id)
+}
+
+// FindSecret returns the secret of a kind that ref refers to.
+func (s *State) FindSecret(k swarmnet.SecretKind, ref string) (swarmnet.Secret, *Rejection) {
+	if v, ok := s.SecretByName(k, ref); ok {
+		return v, nil
+	}
+	var ofKind table[*item[swarmnet.Secret]]
+	for id, it := range s.secrets.prefix(ref) {
+		if it.v.Kind == k && len(ref) >= leastIDPrefix {
+			ofKind.set(id, it)
+		}
+	}
+	return find(&ofKind, k.String(), ref, maybe(swarmnet.Secret{}, false), func(v swarmnet.Secret) string {
+		return v.Name
+	})
+}
+
+// LoginOf returns the login with which a task's image is pulled, if its service has one.
+func (s *State) LoginOf(t swarmnet.Task) (swarmnet.Secret, bool) {
+	for range s.logins(t.Service) { // most services have none, which spares parsing the image
+		return s.SecretByName(swarmnet.KindLogin, t.LoginName())
+	}
+	return swarmnet.Secret{}, false
+}
+
+// logins iterates over the index entries of a service's logins. Their values are the ids.
+func (s *State) logins(id swarmnet.ServiceID) iter.Seq2[string, string] {
+	return s.index[bySecretName].prefix(secretKey(swarmnet.KindLogin, swarmnet.LoginName(id, "")))
+}
+
+// SecretUsers has the names of the services that use a secret, by the way in which they do.
+type SecretUsers struct {
+	Specs, Previous []string
+	Tasks           []string // with a task that has not ended
+}
+
+// UsersOf returns the users of a secret, sorted. The specs of services that are being removed do not count.
+func (s *State) UsersOf(secret swarmnet.Secret) (u SecretUsers) {
+	note := func(names *[]string, name string, t swarmnet.TaskSpec) {
+		i, known := slices.BinarySearch(*names, name)
+		if !known && slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return r.Names(secret) }) {
+			*names = slices.Insert(*names, i, name)
+		}
+	}
+	for v := range s.Services() {
+		if v.Removing {
+			continue
+		}
+		if note(&u.Specs, v.Spec.Name, v.Spec.Task); v.Previous != nil {
+			note(&u.Previous, v.Spec.Name, v.Previous.Task)
+		}
+	}
+	for t := range s.Tasks() {
+		if !t.Status.State.Terminal() {
+			note(&u.Tasks, t.ServiceName, t.Spec)
+		}
+	}
+	return u
+}
+
+// HasLabel reports whether labels has one of wanted, which are in the form KEY or KEY=VALUE.
+func HasLabel(labels map[string]string, wanted []string) bool {
+	return slices.ContainsFunc(wanted, func(w string) bool {
+		k, v, hasValue := strings.Cut(w, "=")
+		got, ok := labels[k]
+		return ok && (!hasValue || got == v)
+	})
+}
