@@ -16,6 +16,8 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/internal/secrets"
 )
 
 // Exec starts a command in a task or sandbox of this node.
@@ -101,6 +103,8 @@ func asSandbox(set swarmnet.AssignmentSet, t swarmnet.Task, w executor.Status) s
 		sb.State, sb.Status.PID = swarmnet.SandboxRunning, w.PID
 	case w.Phase >= executor.Ended || t.Status.State.Terminal():
 		sb.State, sb.Status.ExitCode = swarmnet.SandboxExited, w.ExitCode
+	case w.Phase == executor.Absent && secrets.For(t, set.Secrets).Missing:
+		sb.Status.Message = task.NoSecrets // no manager has taken the report
 	}
 	for _, p := range t.Ports {
 		if p.Mode == swarmnet.PublishHost && p.Published != 0 {

@@ -62,6 +62,8 @@ type Spec struct {
 
 	// Settings is the task's whole spec, for the settings that have no field above.
 	Settings swarmnet.TaskSpec
+	// Contents belong to the elements of Settings.Secrets. They must not be written to a disk.
+	Contents [][]byte `json:"-"`
 }
 
 // Phase is the phase of a workload.
@@ -97,6 +99,15 @@ type Status struct {
 	OOMKilled bool
 	// Fenced means that it was told to stop because its lease had expired.
 	Fenced bool
+	// Image is nil unless the workload is a container that a shim of feature level 4 or higher has started.
+	Image *ImageSettings
+}
+
+// ImageSettings are the settings of a container's image that tell when it is ready.
+type ImageSettings struct {
+	// Check is the image's HEALTHCHECK, if it applies. It has no Command: a Probe without one runs the image's.
+	Check   *swarmnet.HealthCheck `json:",omitempty"`
+	Exposed []uint16              `json:",omitempty"` // TCP ports
 }
 
 // Sockets are the sockets of a sandbox's resolver.
@@ -129,7 +140,7 @@ func NewSockets(udp, tcp *os.File) (*Sockets, error) {
 	return &Sockets{UDP: u, TCP: l}, nil
 }
 
-// Probe is a health check inside the sandbox. Either Command or Addr must be set.
+// Probe is a health check inside the sandbox. Without Command and Addr, it is the check of the image.
 type Probe struct {
 	Command []string
 	Addr    netip.AddrPort // the check succeeds if a TCP connection is accepted

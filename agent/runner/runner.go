@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/secrets"
 )
 
 const (
@@ -39,6 +40,8 @@ type runner struct {
 	told           uint64 // revision with the current desired state
 	revision       uint64 // of the last assignment set with the task
 	env            []string
+	secrets        secrets.Given
+	node           swarmnet.Node
 	have           bool // want has been set
 	fabric         bool // the fabric has the networks of the task
 	dropped        bool
@@ -57,6 +60,7 @@ type runner struct {
 	released   bool
 	checks     context.CancelFunc // stops the health checks; nil: there are none
 	fetch      *fetch
+	login      swarmnet.Login // with which fetch was begun
 	starts     int
 	startErr   error
 	failures   int                  // failed steps in a row
@@ -73,12 +77,14 @@ func newRunner(all *Runners, id swarmnet.TaskID) *runner {
 
 // update sets the desired state of the task. If nothing has changed, the runner only acts if look is set.
 func (r *runner) update(a Assignment, look bool) {
-	t := a.Task
+	t, given := a.Task, secrets.For(a.Task.Task, a.Secrets)
 	r.mu.Lock()
 	sandbox := !r.have || !reflect.DeepEqual(r.want.Sandbox, t.Sandbox)
 	network := sandbox || !slices.EqualFunc(r.want.VIPs, t.VIPs, ingress.VIP.Equal) ||
 		!slices.Equal(r.want.Gone.Addrs, t.Gone.Addrs) || !r.want.Filter.Equal(t.Filter)
 	changed := network || r.dropped || r.fabric != a.Fabric || !reflect.DeepEqual(withoutNetwork(r.want), withoutNetwork(t))
+	changed = changed || r.secrets.Missing != given.Missing || r.secrets.Login != given.Login
+	r.secrets, r.node = given, a.Node
 	if sandbox {
 		r.sandboxApplied = nil
 	}

@@ -21,6 +21,7 @@ var (
 func (r *runner) step(ctx context.Context) (again bool, err error) {
 	r.mu.Lock()
 	want, told, env, have, fabric, dropped, checked, change := r.want, r.told, r.env, r.have, r.fabric, r.dropped, r.health, r.changes
+	given, node := r.secrets, r.node
 	r.mu.Unlock()
 	switch {
 	case dropped:
@@ -28,13 +29,23 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	case !have:
 		return false, nil // the desired state will follow
 	}
+	w := r.workload(want)
+	if w.Image != nil {
+		want.Spec.Health = cmp.Or(want.Spec.Health, w.Image.Check)
+	}
 	in := task.Input{
-		Desired: want.Desired, Told: want.Status.State, Workload: r.workload(want),
+		Desired: want.Desired, Told: want.Status.State, Workload: w,
 		Starts: r.starts, StartErr: r.startErr,
 		Checked: want.Spec.Health != nil, Health: checked.verdict, HealthErr: checked.err,
 	}
 	in.ReportOnly, in.ToldHealth = in.Checked && want.Spec.Health.ReportOnly, want.Status.Health
-	in.Image = r.image(ctx, want, in.Workload)
+	if r.login != given.Login {
+		r.login = given.Login
+		r.endFetch() // the next one has the new login
+	}
+	if in.NoSecrets = given.Missing; !in.NoSecrets {
+		in.Image = r.image(executor.WithLogin(ctx, given.Login), want, in.Workload)
+	}
 	in.NotListening = r.notListening(want, in.Workload)
 	in.Spread = r.spread(want, in)
 	in.InBalancers = r.inBalancers(want, told, in.Workload)
@@ -65,7 +76,12 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	r.check(ctx, want, in.Workload, out)
 	switch out.Action {
 	case task.Start:
-		return true, r.start(ctx, want, env)
+		contents, err := given.Contents(want.Task, node)
+		if err != nil {
+			r.starts, r.startErr = r.starts+1, err
+			return true, err
+		}
+		return true, r.start(ctx, want, env, contents)
 	case task.Stop:
 		return false, r.stop(want)
 	case task.Release:
@@ -98,7 +114,7 @@ func (r *runner) workload(want desired.Task) executor.Status {
 	return w
 }
 
-func (r *runner) start(ctx context.Context, want desired.Task, env []string) error {
+func (r *runner) start(ctx context.Context, want desired.Task, env []string, contents [][]byte) error {
 	release, err := slot(ctx, r.all.starts)
 	if err != nil {
 		return err
@@ -110,7 +126,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string) err
 	r.detach() // other sandboxes may still use the stack, and our sockets would block those of the new holder
 	s := want.Spec
 	spec := executor.Spec{
-		ID: r.id, Settings: s, Env: env, OwnNetwork: want.Stack.Own(), Lease: r.lease(),
+		ID: r.id, Settings: s, Contents: contents, Env: env, OwnNetwork: want.Stack.Own(), Lease: r.lease(),
 		Command: s.Command, Dir: s.Dir, User: s.User, Stdin: s.Stdin, TTY: s.TTY, Container: s.Container,
 		Limits: s.Resources.Limits, Ulimits: s.Ulimits, OOMScoreAdj: s.OOMScoreAdj,
 		Privileges: s.Privileges, Mounts: s.Mounts, Sysctls: s.Sysctls,

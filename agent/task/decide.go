@@ -20,6 +20,9 @@ const (
 	maxStarts = 3
 )
 
+// NoSecrets is the message of a task with Input.NoSecrets.
+const NoSecrets = "waiting for a manager to send its secrets"
+
 // Health is the result of the health checks of a running workload.
 type Health uint8
 
@@ -55,6 +58,8 @@ type Input struct {
 	NetworkRefused bool
 	Workload       executor.Status
 	Image          Image
+	// NoSecrets means that the task needs secrets or a login that no manager has sent since the daemon's start.
+	NoSecrets bool
 	// Starts is the number of failed attempts to start the workload, and StartErr the last error.
 	Starts   int
 	StartErr error
@@ -165,6 +170,9 @@ func decideAbsent(in Input) Output {
 		return released(swarmnet.TaskRejected, "cannot be started", in.StartErr.Error())
 	case !in.Network && in.NetworkErr != nil && (in.NetworkRefused || in.NetworkFor >= RejectAfter):
 		return released(swarmnet.TaskRejected, "its sandbox cannot be made", in.NetworkErr.Error())
+	case in.NoSecrets:
+		preparing.Status.Message = NoSecrets
+		return preparing
 	case in.Image.Err != nil:
 		return released(swarmnet.TaskRejected, "its image is missing", in.Image.Err.Error())
 	case in.Image.Missing:

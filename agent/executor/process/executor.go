@@ -88,11 +88,13 @@ func (e *Executor) adopt(id swarmnet.TaskID) error {
 		h := newHolding(id, dir, conn)
 		if err := h.hello(); err == nil {
 			e.restoreLimits(id)
+			h.dropSecrets()
 			e.hold(h)
 			return nil
 		}
 		conn.Close()
 	}
+	dropSecrets(dir)
 	rec, err := readRecord(dir)
 	if errors.Is(err, os.ErrNotExist) { // it was prepared but never started
 		_ = removeCgroup(dir) // a cgroup that stays must not keep the daemon from starting
@@ -199,6 +201,7 @@ func (e *Executor) Remove(ctx context.Context, id swarmnet.TaskID) error {
 	if err := cmp.Or(e.cfg.Policy.Containers.Remove(ctx, id), removeCgroup(h.dir)); err != nil {
 		return err
 	}
+	dropSecrets(h.dir)
 	if err := os.RemoveAll(h.dir); err != nil {
 		return err
 	}
