@@ -7,34 +7,43 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // inspectAnyCmd returns `swarmnet inspect`. kind is the default of --type.
 func (a *app) inspectAnyCmd(kind string) *cobra.Command {
 	var verbose bool
+	var cmd *cobra.Command
+	kinds := slices.Concat(ops.Kinds, []string{"secret", "config"})
 	get := func(ctx context.Context, ref string) (any, error) {
-		if kind != "" {
-			return a.ops().Inspect(ctx, kind, ref, verbose)
+		switch kind {
+		case "":
+			return a.ops().InspectAny(ctx, ref, verbose)
+		case "secret":
+			return a.inspectSecret(cmd, swarmnet.KindSecret, ref)
+		case "config":
+			return a.inspectSecret(cmd, swarmnet.KindConfig, ref)
 		}
-		return a.ops().InspectAny(ctx, ref, verbose)
+		return a.ops().Inspect(ctx, kind, ref, verbose)
 	}
 	complete := func(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		names := append(a.sandboxNames(args, prefix, nil), a.networkRefs(args, prefix, nil)...)
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-	cmd := inspectCmd(a, "NAME", "Show all fields of sandboxes, networks, services, tasks or nodes", complete, get)
+	cmd = inspectCmd(a, "NAME", "Show all fields of sandboxes, networks, services, tasks or nodes", complete, get)
 	cmd.Long = `Show all fields of objects, as a JSON array. NAME is looked for among the sandboxes of this node, then
 among networks, services, tasks and nodes. --type chooses one kind. A task that runs on this node is
 also a sandbox, with the same id, and the beginning of its name is enough.
 
 Like docker inspect, with swarmnet's own fields beside docker's. State is a word in JSON. Templates
 also have .State.Running and docker's other fields below it.`
-	cmd.Flags().StringVar(&kind, "type", kind, "sandbox (or container), network, service, task or node")
+	cmd.Flags().StringVar(&kind, "type", kind, "sandbox (or container), network, service, task, node, secret or config")
+	a.mustCompleteFlag(cmd, "type", completeValues(kinds...))
 	addVerbose(cmd, &verbose)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if kind != "" && kind != "container" && !slices.Contains(ops.Kinds, kind) {
-			return usagef("--type %q: one of %s is wanted", kind, strings.Join(ops.Kinds, ", "))
+		if kind != "" && kind != "container" && !slices.Contains(kinds, kind) {
+			return usagef("--type %q: one of %s is wanted", kind, strings.Join(kinds, ", "))
 		}
 		return nil
 	}

@@ -152,6 +152,10 @@ func (a *app) backup(ctx context.Context, w io.Writer, passphrase string) error 
 	if h.GetBehind() != "" {
 		fmt.Fprintf(a.stderr, "Warning: the newest changes may be missing: %s\n", h.GetBehind())
 	}
+	if n := h.GetSecrets(); n > 0 && passphrase == "" {
+		fmt.Fprintf(a.stderr, "Warning: whoever gets this backup can read its secrets and logins (%d): "+
+			"--seal protects it with a passphrase\n", n)
+	}
 	return nil
 }
 
