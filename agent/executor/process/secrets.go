@@ -159,12 +159,33 @@ func (s *shimSpec) readVariables() (err error) {
 	return err
 }
 
-// variablesMain runs `swarmnet shim variables COMMAND…` in a container. It only returns after an error.
-func variablesMain(command []string) int {
+// firstArgs returns the arguments with which this program starts a container's command, or nil if it does not. init
+// makes it stay as process 1.
+func firstArgs(t swarmnet.TaskSpec, init bool) []string {
+	switch {
+	case hasVariables(t) && init:
+		return []string{ShimArg, variablesArg, initArg}
+	case hasVariables(t):
+		return []string{ShimArg, variablesArg, "exec"}
+	case init:
+		return []string{ShimArg, initArg}
+	}
+	return nil
+}
+
+// variablesMain runs `swarmnet shim variables init|exec COMMAND…` in a container.
+func variablesMain(how string, command []string) int {
 	env, err := withVariables(os.Environ(), variablesPath)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "swarmnet:", err)
 		return 125
+	}
+	for _, kv := range env {
+		name, value, _ := strings.Cut(kv, "=")
+		os.Setenv(name, value)
+	}
+	if how == initArg {
+		return initMain(command)
 	}
 	path, err := exec.LookPath(command[0])
 	if err == nil || errors.Is(err, exec.ErrDot) {
