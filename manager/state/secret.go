@@ -45,6 +45,11 @@ func (s *State) LoginOf(t swarmnet.Task) (swarmnet.Secret, bool) {
 	return swarmnet.Secret{}, false
 }
 
+func (s *State) hasLogin(t swarmnet.Task) bool {
+	_, ok := s.LoginOf(t)
+	return ok
+}
+
 // logins iterates over the index entries of a service's logins. Their values are the ids.
 func (s *State) logins(id swarmnet.ServiceID) iter.Seq2[string, string] {
 	return s.index[bySecretName].prefix(secretKey(swarmnet.KindLogin, swarmnet.LoginName(id, "")))
