@@ -1,5 +1,7 @@
 package swarmnet
 
+import "slices"
+
 // This table has the feature level of each feature that code asks for by name. Fields and commands have theirs in the
 // proto files. The levels up to 3 are released, so they never change.
 const (
@@ -37,6 +39,9 @@ const (
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower
 // level would ignore some of its settings.
 func (t Task) AgentLevel() uint32 {
+	if slices.ContainsFunc(t.Spec.Mounts, Mount.Unnamed) { // an older agent would mount all its volumes
+		return max(ContainerLevel, t.fieldLevel())
+	}
 	if OnHost(t.Networks) {
 		return max(NamesLevel, t.fieldLevel())
 	}

@@ -93,6 +93,9 @@ func (t TaskSpec) Validate() error {
 	if err != nil {
 		return err
 	}
+	if err := t.validateSecrets(); err != nil {
+		return err
+	}
 	if t.Health != nil {
 		return t.Health.Validate()
 	}

@@ -29,8 +29,9 @@ func (a *app) serviceCmd() *cobra.Command {
 
 func (a *app) serviceCreateCmd() *cobra.Command {
 	var (
-		f *specflags.Flags
-		w waitFlags
+		f    *specflags.Flags
+		w    waitFlags
+		auth registryAuth
 	)
 	cmd := &cobra.Command{Use: "create [FLAGS] -- COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Create a service",
 		Args: func(cmd *cobra.Command, args []string) error { return serviceCommand(cmd, f, args) },
@@ -42,13 +43,14 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if err := cmp.Or(checkExternal(cmd, f, spec.Mode), err); err != nil {
 				return usageError{err}
 			}
-			m, err := a.ops().CreateService(cmd.Context(), &spec, func() (err error) {
+			client := auth.client(a)
+			m, err := client.CreateService(cmd.Context(), &spec, func() (err error) {
 				if !f.Changed("name") {
 					if spec.Name, err = a.ops().FreeServiceName(cmd.Context()); err != nil {
 						return err
 					}
 				}
-				return a.resolveImage(cmd.Context(), f, &spec.Task, "")
+				return a.resolveImage(cmd.Context(), client, f, &spec.Task, "")
 			})
 			if err != nil {
 				return err
@@ -66,11 +68,17 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 		}}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
 	f = specflags.Add(cmd, specflags.Create, a.lookups())
+	auth.add(cmd)
 	w.add(cmd)
 	return cmd
 }
 
 func (a *app) serviceLsCmd() *cobra.Command {
+	return a.servicesCmd(func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.ops().Services(ctx) })
+}
+
+// servicesCmd returns the command `service ls` or `stack services`.
+func (a *app) servicesCmd(list func(context.Context, bool) ([]serviceInfo, error)) *cobra.Command {
 	type row struct {
 		ID, Name, Mode, Replicas, Command, Ports, Image string
 		Converged                                       bool
@@ -82,7 +90,7 @@ func (a *app) serviceLsCmd() *cobra.Command {
 		columns: []column[row]{{"ID", "ID"}, {"NAME", "Name"}, {"MODE", "Mode"}, {"REPLICAS", "Replicas"}, {"CONVERGED", "Converged"}, {"COMMAND", "Command"},
 			{"PORTS", "Ports"}},
 		quiet: func(r row) string { return r.ID },
-		list:  func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.ops().Services(ctx) },
+		list:  list,
 		row: func(s serviceInfo, noTrunc bool) row {
 			n := s.Status
 			r := row{ID: shortID(s.ID, noTrunc), Name: s.Spec.Name, Mode: s.Spec.Mode.String(), Replicas: fmt.Sprintf("%d/%d", n.Running, n.Desired),
@@ -204,6 +212,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 	var (
 		f        *specflags.Flags
 		rollback bool
+		auth     registryAuth
 		w        waitFlags
 	)
 	cmd := &cobra.Command{Use: "update [FLAGS] SERVICE [-- COMMAND [ARG…]]", DisableFlagsInUseLine: true, Short: "Change a service", Args: atLeast("SERVICE"), ValidArgsFunction: a.complete(0, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
@@ -219,7 +228,8 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		if err := f.ReadFiles(a.stderr); err != nil {
 			return usageError{err}
 		}
-		m, err := a.ops().ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
+		client := auth.client(a)
+		m, err := client.ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
 			had, image := len(s.Networks), s.Task.Image()
 			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
 				return usageError{err}
@@ -227,7 +237,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			if err := a.editNetworks(cmd.Context(), s, had, f.NetworksToLeave()); err != nil {
 				return err
 			}
-			return a.resolveImage(cmd.Context(), f, &s.Task, image)
+			return a.resolveImage(cmd.Context(), client, f, &s.Task, image)
 		})
 		if err != nil {
 			return err
@@ -244,6 +254,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		return a.wait(cmd.Context(), w, m)
 	}}
 	f = specflags.Add(cmd, specflags.Update, a.lookups())
+	auth.add(cmd)
 	cmd.Flags().BoolVar(&rollback, "rollback", false, "return to the last version, like service rollback")
 	w.add(cmd)
 	return cmd
@@ -301,14 +312,15 @@ func checkRollbackAlone(cmd *cobra.Command, args []string) (err error) {
 
 // resolveImage ties the image of --image to its current digest, unless the flags forbid it. before is the
 // service's image so far.
-func (a *app) resolveImage(ctx context.Context, f *specflags.Flags, t *swarmnet.TaskSpec, before string) error {
+func (a *app) resolveImage(ctx context.Context, c ops.Client, f *specflags.Flags, t *swarmnet.TaskSpec,
+	before string) error {
 	if !f.ResolvesImage() {
 		if t.Image() != before {
 			t.Placement.Platforms = nil
 		}
 		return nil
 	}
-	warning, err := a.ops().PinTask(ctx, t, before)
+	warning, err := c.PinTask(ctx, t, before)
 	if warning != "" {
 		fmt.Fprintln(a.stderr, "note:", warning)
 	}

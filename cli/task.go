@@ -98,6 +98,7 @@ type taskRow struct{ ID, Name, Node, DesiredState, CurrentState, Error, Ports, I
 // tasksCmd returns the command `service ps` or `node ps`.
 func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args []string) ([]taskSource, error)) *cobra.Command {
 	var args []string
+	var noResolve bool
 	cmd := lsCmd(a, lister[taskInfo, taskRow]{
 		use: use, short: short,
 		columns: []column[taskRow]{{"ID", "ID"}, {"NAME", "Name"}, {"NODE", "Node"}, {"DESIRED STATE", "DesiredState"}, {"CURRENT STATE", "CurrentState"}, {"ERROR", "Error"}, {"PORTS", "Ports"}},
@@ -109,7 +110,13 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			}
 			return a.taskInfos(ctx, src)
 		},
-		row: taskInfo.row, notes: taskNotes,
+		row: func(t taskInfo, noTrunc bool) taskRow {
+			if noResolve {
+				t.ServiceName, t.nodeName = string(t.Service), string(t.Node)
+			}
+			return t.row(noTrunc)
+		},
+		notes: taskNotes,
 		filters: map[string]filterFunc[taskInfo]{
 			"id":            func(t taskInfo, v string) bool { return strings.HasPrefix(string(t.ID), v) },
 			"name":          func(t taskInfo, v string) bool { return strings.HasPrefix(t.Name(), v) },
@@ -117,6 +124,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			"desired-state": func(t taskInfo, v string) bool { return t.Desired.String() == v || v == "accepted" },
 		},
 	})
+	cmd.Flags().BoolVar(&noResolve, "no-resolve", false, "show the ids of services and nodes, not their names")
 	inner := cmd.RunE
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, given []string) error {

@@ -15,13 +15,18 @@ import (
 )
 
 // PinTask adds the current digest to the image of a task, so that all tasks of a service run the same one. before is
-// the service's present image, or empty. The task gets the image's platforms, unless the image stays the same. A login
-// comes by executor.WithLogin. There may be a warning even if there is an error.
+// the service's present image, or empty. The task gets the image's platforms, unless the image stays the same. There may
+// be a warning even if there is an error.
 func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before string) (warning string, err error) {
 	ref, err := swarmnet.ParseImage(task.Image())
 	if err != nil {
 		return "", err
 	}
+	login, err := c.Login(ctx, task.Container)
+	if err != nil {
+		return "", err
+	}
+	ctx = executor.WithLogin(ctx, login)
 	r := &pb.ResolveImageResponse{Digest: ref.Digest}
 	if ref.Digest == "" {
 		r, err = c.resolveImage(ctx, ref, task.Container.Pull)

@@ -124,7 +124,11 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	if has < serviceLevel(*spec) {
 		*spec = withoutExtras(*spec)
 	}
-	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(*spec)})
+	login, err := c.serviceLogin(ctx, control, spec.Task.Container)
+	if err != nil {
+		return nil, err
+	}
+	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(*spec), Login: login})
 	return m, c.explainNodeNetwork(ctx, *spec, err)
 }
 
@@ -162,6 +166,9 @@ func (c Client) ChangeService(ctx context.Context, ref string,
 		if has < level {
 			s.Spec = withoutExtras(s.Spec)
 		}
+	}
+	if err := c.StoreLogin(ctx, string(s.ID), s.Spec.Task.Container); err != nil {
+		return Change{}, err
 	}
 	spec := wire.ServiceSpecToProto(s.Spec)
 	m, err := control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec,

@@ -180,6 +180,8 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 		return "its availability is " + n.Spec.Availability.String()
 	case n.Description.FeatureLevel < t.AgentLevel():
 		return tooOld
+	case n.Description.FeatureLevel < swarmnet.SecretLevel && s.hasLogin(t):
+		return tooOld
 	case s.ignoresPolicy(n, t.Service):
 		return tooOldForPolicy
 	case t.Spec.Container != nil && n.Description.Containerd == "":
