@@ -119,13 +119,13 @@ ENGINES := busybox-static containerd docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp
 	.ci/install $(ENGINES) postgresql
-	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES) ./e2e $(REPORT)
+	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
 
-# Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster.
+# Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
 e2e-databases: build
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client redis-server redis-tools
-	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES) ./e2e $(REPORT)
+	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
 
 # Debian 12 has no nerdctl, and its build takes minutes. So its test has a target of its own.
 e2e-nerdctl: build
@@ -182,8 +182,8 @@ fuzz:
 	  (cd $$(dirname $$file) && $(TEST) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s) || status=1; \
 	done; exit $$status; }
 
-bench: build $(BIN)/nsexec $(ETCD) $(OLD)
-	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(OLD) $(GO) run ./bench
+bench: build $(BIN)/nsexec $(ETCD) $(RELEASE)
+	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(RELEASE) $(GO) run ./bench
 
 # etcd, to compare with; a module apart, too.
 $(ETCD): bench/etcd/go.mod bench/etcd/go.sum

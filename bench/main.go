@@ -32,6 +32,7 @@ var scenarios = []scenario{
 	{"swarm", "the CPU time of a published port against a model of Docker Swarm's path", againstSwarm},
 	{"writes", "small durable writes by the control API against those to etcd", smallWrites},
 	{"idle", "what a daemon takes while nothing happens", idleDaemons},
+	{"startup", "the start of a shim and of a daemon, and a shim's memory, against the last release", startup},
 	{"programming", "1,000 services of 10 tasks on one node, from nothing and a task's change at a time", programming},
 	{"still", "a pass that changes nothing, over each balancer", nothingToDo},
 	{"path", "a published port with 1,000 services applied against one with two", packetPath},
@@ -42,7 +43,7 @@ var scenarios = []scenario{
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
 	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
-	"swarm",
+	"swarm", "startup",
 }
 
 func main() {

@@ -52,8 +52,8 @@ func (c cluster) startRegistries() string {
 func (c cluster) pushApp(version string) {
 	c.t.Helper()
 	const name = plainRegistry + "/app:1"
-	c.hostScript(fmt.Sprintf("ctr images import --no-unpack %s; ctr images push --plain-http -u ann:%s %s",
-		imageArchive(c.t, name, appOf(c.t, version)), registryPassword, name))
+	c.hostScript(fmt.Sprintf("ctr images import --no-unpack %s; ctr images push --plain-http -u ann:%s %s\n"+
+		"ctr images rm --sync %[3]s", imageArchive(c.t, name, appOf(c.t, version)), registryPassword, name))
 }
 
 // logIn writes the file of `docker login` on a node, and returns the secret in it.

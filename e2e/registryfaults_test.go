@@ -87,10 +87,10 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	p.types("n1", "service update app --image "+image+" 2>&1", "503", "keeps its version")
 	p.types("n1", "service inspect app --format '{{.Spec.Task.Container.Image}}'", second)
 
-	tasks := fmt.Sprint(ids(p.runningTasks("n1", "app")))
+	tasks := p.types("n1", "ps -q -f status=running -f name=app")
 	r.Set(registrytest.Faults{})
 	p.fails(1, "service update app --image "+image+"@sha256:"+strings.Repeat("0", 64), "rolled back")
-	if now := fmt.Sprint(ids(p.runningTasks("n1", "app"))); now != tasks {
+	if now := p.types("n1", "ps -q -f status=running -f name=app"); now != tasks {
 		t.Errorf("an image that does not exist has replaced %s by %s", tasks, now)
 	}
 	serves("two")
