@@ -20,8 +20,8 @@ const labelPrefix = "node.labels."
 // a spec must not have: see Constraint.String.
 func ParseConstraint(s string) (Constraint, error) { return parseConstraint(s, nodeKey) }
 
-// nodeKey returns swarmnet's spelling of a key. Docker ignores the case, but for a label's name. Its engines have labels
-// of their own, and here those are the node's.
+// nodeKey returns swarmnet's spelling of a key. Docker ignores the case, but for a label's name. Its engines have
+// labels of their own, and here those are the node's.
 func nodeKey(key string) string {
 	for _, prefix := range []string{labelPrefix, "engine.labels."} {
 		if len(key) > len(prefix) && strings.EqualFold(key[:len(prefix)], prefix) {

@@ -40,7 +40,7 @@ func (t Task) TemplateData(on Node) any {
 	return d
 }
 
-// UsesTemplates reports whether a setting has a template that is more than a placeholder, so that Templates must be set.
+// UsesTemplates reports whether a setting has a template that is more than a placeholder, and needs Templates.
 func (t TaskSpec) UsesTemplates() (uses bool) {
 	t.mapTexts(func(text string) string {
 		uses = uses || isTemplate(text)
@@ -89,7 +89,8 @@ func bounded(n parse.Node) bool {
 	case *parse.WithNode:
 		return all(n.Pipe, n.List, n.ElseList)
 	case *parse.PipeNode:
-		return len(n.Decl) == 0 && !slices.ContainsFunc(n.Cmds, func(c *parse.CommandNode) bool { return !all(c.Args...) })
+		return len(n.Decl) == 0 &&
+			!slices.ContainsFunc(n.Cmds, func(c *parse.CommandNode) bool { return !all(c.Args...) })
 	case *parse.IdentifierNode:
 		return slices.Contains(strings.Fields("index slice len eq ne lt le gt ge and or not join printf"), n.Ident)
 	case *parse.TextNode, *parse.FieldNode, *parse.VariableNode, *parse.DotNode, *parse.StringNode, *parse.NumberNode,

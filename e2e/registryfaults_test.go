@@ -62,7 +62,7 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	const image, size = localRegistry + "/app:1", 4 << 20
 	serves := func(version string) {
 		t.Helper()
-		p.types("n1", "run --rm --network host --image "+image+" wget -qO- http://"+p.Addr("n1").String()+":8080", version)
+		p.types("n1", "run --rm --network host --image "+image+" wget -qO- "+web("n1"), version)
 	}
 	r.Push("1", release(t, "one", size))
 	r.Set(registrytest.Faults{CutAfter: 1 << 20, NoDigest: true})

@@ -69,7 +69,8 @@ func (b *meshBuilder) addHostPorts() {
 	for id, t := range b.set.Tasks {
 		for _, p := range t.Ports {
 			waits := t.Desired == swarmnet.DesireReady && t.Spec.Container != nil // its predecessor may have the port
-			if p.Mode != swarmnet.PublishHost || waits || t.Desired > swarmnet.DesireDraining || t.Status.State.Terminal() {
+			if p.Mode != swarmnet.PublishHost || waits ||
+				t.Desired > swarmnet.DesireDraining || t.Status.State.Terminal() {
 				continue
 			}
 			others := func(ep swarmnet.PeerEndpoint) bool { return ep.Task != id || ep.Node != b.set.Self }

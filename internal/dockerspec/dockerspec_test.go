@@ -54,7 +54,8 @@ func TestMeaning(t *testing.T) {
 		inside(`"CapabilityAdd":["net_raw"],"CapabilityDrop":["ALL","CAP_NET_RAW"]`): func(s *spec) {
 			s.Task.Privileges = swarmnet.Privileges{CapAdd: []string{"CAP_NET_RAW"}, CapDrop: []string{"ALL"}}
 		},
-		inside(`"Secrets":[{"SecretName":"s","File":{"Name":"key","UID":"7","Mode":256}}],"Configs":[{"ConfigName":"c"}]`): func(s *spec) {
+		inside(`"Secrets":[{"SecretName":"s","File":{"Name":"key","UID":"7","Mode":256}}],
+			"Configs":[{"ConfigName":"c"}]`): func(s *spec) {
 			s.Task.Secrets = []swarmnet.SecretRef{
 				{Name: "s", Target: "/run/secrets/key", UID: 7, Mode: 0o400},
 				{Kind: swarmnet.KindConfig, Name: "c", Target: "/c", Mode: 0o444},
@@ -71,11 +72,13 @@ func TestMeaning(t *testing.T) {
 		task(`"LogDriver":{"Options":{"max-size":"1m","max-file":"3"}}`): func(s *spec) {
 			s.Task.Container.Log = swarmnet.LogLimits{MaxSizeBytes: 1 << 20, MaxFiles: 3}
 		},
-		task(`"Placement":{"Constraints":["engine.labels.X == a"],"Preferences":[{"Spread":{"SpreadDescriptor":"node.id"}},
+		task(`"Placement":{"Constraints":["engine.labels.X == a"],
+			"Preferences":[{"Spread":{"SpreadDescriptor":"node.id"}},
 			{"Spread":{"SpreadDescriptor":"node.Labels.z"}}],"Platforms":[{"OS":"linux","Architecture":"arm"},
 			{"OS":"unknown","Architecture":"unknown"},{"OS":"linux","Architecture":"arm"}]}`): func(s *spec) {
 			s.Task.Placement = swarmnet.Placement{
-				Constraints: []string{"node.labels.X==a"}, Spread: []string{"node.labels.z"}, Platforms: []string{"linux/arm"},
+				Constraints: []string{"node.labels.X==a"}, Spread: []string{"node.labels.z"},
+				Platforms: []string{"linux/arm"},
 			}
 		},
 		`{"Mode":{"Global":{}},"TaskTemplate":{"Placement":{"Preferences":[{"Spread":
@@ -83,7 +86,9 @@ func TestMeaning(t *testing.T) {
 		`{"Mode":{"ReplicatedJob":{"TotalCompletions":5}}}`: func(s *spec) {
 			s.Mode, s.Replicas, s.MaxConcurrent = swarmnet.ReplicatedJob, 5, 1
 		},
-		`{"UpdateConfig":{"MaxFailureRatio":0.1}}`: func(s *spec) { s.Update.Parallelism, s.Update.MaxFailureRatio = 0, 0.1 },
+		`{"UpdateConfig":{"MaxFailureRatio":0.1}}`: func(s *spec) {
+			s.Update.Parallelism, s.Update.MaxFailureRatio = 0, 0.1
+		},
 	} {
 		want := swarmnet.DefaultServiceSpec()
 		want.Name, want.Task.Container = "web", &swarmnet.Container{Image: "nginx:latest"}
@@ -97,7 +102,8 @@ func TestMeaning(t *testing.T) {
 
 func TestRefusalNamesTheField(t *testing.T) {
 	for text, field := range map[string]string{
-		inside(`"Mounts":[{"Type":"tmpfs"},{"Type":"volume","VolumeOptions":{"DriverConfig":{"Name":"rexray"}}}]`): inContainer + "Mounts[1].VolumeOptions.DriverConfig",
+		inside(`"Mounts":[{"Type":"tmpfs"},{"Type":"volume","VolumeOptions":
+			{"DriverConfig":{"Name":"rexray"}}}]`): inContainer + "Mounts[1].VolumeOptions.DriverConfig",
 
 		inside(`"Image":""`):                                inContainer + "Image",
 		inside(`"Hosts":["nowhere a"]`):                     inContainer + "Hosts[0]",
@@ -112,9 +118,12 @@ func TestRefusalNamesTheField(t *testing.T) {
 	}
 }
 
+// access returns a part of a value.
+type access func(reflect.Value) reflect.Value
+
 // leaves calls visit for each setting below v. It gets a function that makes room for the setting, and returns it.
-func leaves(t reflect.Type, path string, reach func(reflect.Value) reflect.Value,
-	visit func(path string, reach func(reflect.Value) reflect.Value)) {
+func leaves(t reflect.Type, path string, reach access,
+	visit func(path string, reach access)) {
 	switch {
 	case t.Kind() == reflect.Pointer:
 		leaves(t.Elem(), path, func(root reflect.Value) reflect.Value {
@@ -162,9 +171,9 @@ func set(v reflect.Value) {
 func TestNoFieldOfDockerIsLostSilently(t *testing.T) {
 	harmless := []string{"Consistency", "ClusterOptions", "SELinuxContext.Disable"}
 	root := func(v reflect.Value) reflect.Value { return v }
-	leaves(reflect.TypeFor[swarm.ServiceSpec](), "", root, func(path string, reach func(reflect.Value) reflect.Value) {
+	leaves(reflect.TypeFor[swarm.ServiceSpec](), "", root, func(path string, reach access) {
 		d := docker(t, `{}`)
-		for options, kind := range map[string]mount.Type{"VolumeOptions": mount.TypeVolume, "TmpfsOptions": mount.TypeTmpfs} {
+		for options, kind := range map[string]mount.Type{"VolumeOptions": "volume", "TmpfsOptions": "tmpfs"} {
 			if strings.Contains(path, options) {
 				d.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: kind}}
 			}
@@ -215,9 +224,9 @@ func TestAChangeKeepsWhatDockerCannotSay(t *testing.T) {
 
 // A client that writes back what it has read, through JSON, changes nothing.
 func TestWritingBackChangesNothing(t *testing.T) {
-	var setters []func(reflect.Value) reflect.Value
+	var setters []access
 	root := func(v reflect.Value) reflect.Value { return v }
-	leaves(reflect.TypeFor[swarmnet.ServiceSpec](), "", root, func(path string, reach func(reflect.Value) reflect.Value) {
+	leaves(reflect.TypeFor[swarmnet.ServiceSpec](), "", root, func(path string, reach access) {
 		if !strings.Contains(path, "EndpointSettings") && !strings.HasSuffix(path, "StopSignal") {
 			setters = append(setters, reach)
 		}

@@ -78,7 +78,8 @@ func (r *reader) rollout(c *swarmnet.UpdateConfig, field string, d *swarm.Update
 func (r *reader) task(t *swarmnet.TaskSpec, d swarm.TaskSpec) {
 	r.lacks(d.PluginSpec != nil, "TaskTemplate.PluginSpec", "services of plugins")
 	r.lacks(d.NetworkAttachmentSpec != nil, "TaskTemplate.NetworkAttachmentSpec", "services of attachments")
-	r.lacks(d.Runtime != "" && d.Runtime != swarm.RuntimeContainer, "TaskTemplate.Runtime", "runtime "+string(d.Runtime))
+	r.lacks(d.Runtime != "" && d.Runtime != swarm.RuntimeContainer, "TaskTemplate.Runtime",
+		"runtime "+string(d.Runtime))
 	r.container(t, value(d.ContainerSpec), value(d.LogDriver))
 	t.Resources, t.Placement = r.resources(value(d.Resources)), r.placement(value(d.Placement))
 	const field = "TaskTemplate.RestartPolicy."

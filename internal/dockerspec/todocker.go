@@ -22,7 +22,9 @@ func ToDocker(s swarmnet.ServiceSpec) swarm.ServiceSpec {
 		Annotations:  swarm.Annotations{Name: s.Name, Labels: labels(s.Labels)},
 		TaskTemplate: taskTo(s.Task),
 		UpdateConfig: rolloutTo(s.Update), RollbackConfig: rolloutTo(s.Rollback),
-		EndpointSpec: &swarm.EndpointSpec{Mode: swarm.ResolutionMode(s.EndpointMode.String()), Ports: each(s.Ports, portTo)},
+		EndpointSpec: &swarm.EndpointSpec{
+			Mode: swarm.ResolutionMode(s.EndpointMode.String()), Ports: each(s.Ports, portTo),
+		},
 	}
 	d.TaskTemplate.Networks = each(s.Networks, func(n swarmnet.NetworkAttachment) swarm.NetworkAttachmentConfig {
 		return swarm.NetworkAttachmentConfig{Target: string(n.Network), Aliases: texts(n.Aliases)}
@@ -50,7 +52,8 @@ func portTo(p swarmnet.PortSpec) swarm.PortConfig {
 
 func rolloutTo(c swarmnet.UpdateConfig) *swarm.UpdateConfig {
 	return &swarm.UpdateConfig{
-		Parallelism: uint64(c.Parallelism), Delay: c.Delay, Monitor: c.Monitor, Order: swarm.UpdateOrder(c.Order.String()),
+		Parallelism: uint64(c.Parallelism), Delay: c.Delay, Monitor: c.Monitor,
+		Order:         swarm.UpdateOrder(c.Order.String()),
 		FailureAction: swarm.FailureAction(c.FailureAction.String()), MaxFailureRatio: float32(c.MaxFailureRatio),
 	}
 }
@@ -88,7 +91,8 @@ func taskTo(t swarmnet.TaskSpec) swarm.TaskSpec {
 func containerTo(t swarmnet.TaskSpec) *swarm.ContainerSpec {
 	c := or(t.Container, swarmnet.Container{Args: t.Command})
 	d := &swarm.ContainerSpec{
-		Image: c.Image, Command: texts(c.Entrypoint), Args: texts(c.Args), ReadOnly: c.ReadOnly, Init: unlessZero(c.Init),
+		Image: c.Image, Command: texts(c.Entrypoint), Args: texts(c.Args), ReadOnly: c.ReadOnly,
+		Init:   unlessZero(c.Init),
 		Groups: texts(c.Groups), Labels: labels(t.Labels), Hostname: t.Hostname, Env: texts(t.Env), Dir: t.Dir,
 		User: t.User, TTY: t.TTY, OpenStdin: t.Stdin, Sysctls: labels(t.Sysctls), OomScoreAdj: int64(t.OOMScoreAdj),
 		StopSignal: t.StopSignal, StopGracePeriod: new(cmp.Or(t.StopGracePeriod, swarmnet.DefaultStopGracePeriod)),

@@ -15,8 +15,8 @@ import (
 )
 
 // PinTask adds the current digest to the image of a task, so that all tasks of a service run the same one. before is
-// the service's present image, or empty. The task gets the image's platforms, unless the image stays the same. There may
-// be a warning even if there is an error.
+// the service's present image, or empty. The task gets the image's platforms, unless the image stays the same. There
+// may be a warning even if there is an error.
 func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before string) (warning string, err error) {
 	ref, err := swarmnet.ParseImage(task.Image())
 	if err != nil {
@@ -36,7 +36,8 @@ func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before str
 		r, err = nil, errors.New(strings.TrimSuffix(r.GetWarning(), ": the version on this node is used"))
 	}
 	ref.Digest = r.GetDigest()
-	if was, _ := swarmnet.ParseImage(before); err != nil && ctx.Err() == nil && was.Digest != "" && was.Short() == ref.Short() {
+	was, _ := swarmnet.ParseImage(before)
+	if err != nil && ctx.Err() == nil && was.Digest != "" && was.Short() == ref.Short() {
 		task.Container.Image = before
 		return status.Convert(err).Message() + ": the service keeps its version", nil
 	}

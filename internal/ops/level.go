@@ -48,8 +48,8 @@ func clusterLevel(ctx context.Context, control pb.ControlClient, level uint32) (
 	c, err := control.GetCluster(ctx, &pb.GetClusterRequest{})
 	has := max(1, c.GetFeatureLevel())
 	if err == nil && has < level {
-		return has, fmt.Errorf("these flags need feature level %d, and the cluster has %d: upgrade all managers first; "+
-			"`swarmnet cluster info` shows the level", level, has)
+		return has, fmt.Errorf("these flags need feature level %d, and the cluster has %d: "+
+			"upgrade all managers first; `swarmnet cluster info` shows the level", level, has)
 	}
 	return has, err
 }

@@ -72,7 +72,8 @@ func (s *service) runJob(slots []*slot) {
 // works reports whether a slot has a task that has not ended, or one that will be restarted.
 func (s *service) works(sl *slot) bool {
 	return slices.ContainsFunc(sl.tasks, func(t swarmnet.Task) bool {
-		return !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning && restarts(&s.Service, sl.tasks, t, s.now)
+		return !t.Status.State.Terminal() ||
+			t.Desired <= swarmnet.DesireRunning && restarts(&s.Service, sl.tasks, t, s.now)
 	})
 }
 

@@ -18,7 +18,7 @@ func (p *planner) unfit(t swarmnet.Task, n swarmnet.Node) string {
 	wants, reserved, has := t.Spec.Resources.Reservations, p.reserved[n.ID], n.Description.Resources
 	if wants != (swarmnet.Resources{}) && p.d.View().Prepares(n) {
 		for o := range p.d.View().TasksBySlot(t.Service, t.Slot) {
-			if o.Node == n.ID && t.Succeeds(o) && o.Status.State >= swarmnet.TaskAssigned && !o.Status.State.Terminal() {
+			if st := o.Status.State; o.Node == n.ID && t.Succeeds(o) && st >= swarmnet.TaskAssigned && !st.Terminal() {
 				reserved.NanoCPUs -= o.Spec.Resources.Reservations.NanoCPUs
 				reserved.MemoryBytes -= o.Spec.Resources.Reservations.MemoryBytes
 			}

@@ -24,7 +24,8 @@ const (
 
 // fetch copies a blob from a registry unless it is stored. It goes on where an earlier download has ended, and tells
 // has how many bytes the node has.
-func (e *Engine) fetch(ctx context.Context, c *client, repo *remote.Repository, d oci.Descriptor, has func(int64)) error {
+func (e *Engine) fetch(ctx context.Context, c *client, repo *remote.Repository, d oci.Descriptor,
+	has func(int64)) error {
 	if err := d.Digest.Validate(); err != nil {
 		return fmt.Errorf("its part %q: %w", d.Digest, err)
 	}

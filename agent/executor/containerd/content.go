@@ -36,10 +36,11 @@ func (c *client) leased(ctx context.Context, use func(context.Context) error) er
 func (c *client) leasedAs(ctx context.Context, id string, use func(context.Context) error) error {
 	api := leases.NewLeasesClient(c.conn)
 	expiry := map[string]string{"containerd.io/gc.expire": time.Now().Add(12 * time.Hour).Format(time.RFC3339)}
-	if _, err := api.Create(ctx, &leases.CreateRequest{ID: id, Labels: expiry}); unless(codes.AlreadyExists, err) != nil {
+	_, err := api.Create(ctx, &leases.CreateRequest{ID: id, Labels: expiry})
+	if unless(codes.AlreadyExists, err) != nil {
 		return err
 	}
-	err := use(metadata.AppendToOutgoingContext(ctx, leaseHeader, id))
+	err = use(metadata.AppendToOutgoingContext(ctx, leaseHeader, id))
 	if _, passing := errors.AsType[*executor.LaterError](err); passing {
 		return err
 	}

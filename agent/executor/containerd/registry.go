@@ -62,7 +62,8 @@ func ParseMirror(text string) (registry string, mirror *url.URL, err error) {
 	mirror, err = url.Parse(strings.TrimSuffix(address, "/"))
 	ref, refErr := swarmnet.ParseImage(registry + "/a")
 	if err != nil || refErr != nil || ref.Registry != registry || mirror.Host == "" ||
-		mirror.Scheme != "http" && mirror.Scheme != "https" || *mirror != (url.URL{Scheme: mirror.Scheme, Host: mirror.Host}) {
+		mirror.Scheme != "http" && mirror.Scheme != "https" ||
+		*mirror != (url.URL{Scheme: mirror.Scheme, Host: mirror.Host}) {
 		return "", nil, fmt.Errorf("%q is not a mirror: [REGISTRY=]https://HOST[:PORT] is wanted", text)
 	}
 	return registry, mirror, nil

@@ -78,7 +78,8 @@ func TestMirrorsComeFirst(t *testing.T) {
 }
 
 func FuzzParseMirror(f *testing.F) {
-	for _, seed := range []string{"https://a/", "b.test:5=http://a:1", "a", "b=http://a", "http://u:p@a", "http://a/b"} {
+	for _, seed := range []string{"https://a/", "b.test:5=http://a:1", "a", "b=http://a", "http://u:p@a",
+		"http://a/b"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -101,7 +102,8 @@ func TestCertificatesOfARegistry(t *testing.T) {
 	dir := filepath.Join(dockerDir(), "certs.d", ref.Registry)
 	write := func(name, kind string, der []byte) {
 		data := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
-		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name), data, 0o600)); err != nil {
+		err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name), data, 0o600))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -95,17 +95,23 @@ func plannerBugs() []Bug {
 		Test: scripts,
 		Why:  "With start-first, the old task goes while a node does not know the new one yet.",
 	}, {
-		Name: "orchestrator-restart-at-once", File: "manager/orchestrator/slot.go",
-		Old:  "	return t.Meta.UpdatedAt.Add(policy.Delay), true",
+		Name: "orchestrator-restart-at-once", File: "manager/orchestrator/restart.go",
+		Old:  "	return t.Meta.UpdatedAt.Add(t.Spec.Restart.Delay), true",
 		New:  "	return time.Time{}, true",
 		Test: scripts,
 		Why:  "A task that fails at its start is made again without a pause.",
 	}, {
-		Name: "orchestrator-endless-attempts", File: "manager/orchestrator/slot.go",
-		Old:  "if ended > policy.MaxAttempts {",
-		New:  "if false {",
+		Name: "orchestrator-endless-attempts", File: "manager/orchestrator/restart.go",
+		Old:  "return ended <= policy.MaxAttempts",
+		New:  "return true",
 		Test: scripts,
 		Why:  "A task is restarted more often than it may be.",
+	}, {
+		Name: "orchestrator-stop-then-pull", File: "manager/orchestrator/slot.go",
+		Old:  "s.Spec.Task.Container != nil && s.d.View().Prepares(n)",
+		New:  "false",
+		Test: scripts,
+		Why:  "An update stops a task before its successor has the image.",
 	}, {
 		Name: "orchestrator-update-all-at-once", File: "manager/orchestrator/rollout.go",
 		Old:  "		if pending && cfg.Parallelism > 0 {\n			r.budget--\n		}\n",
@@ -136,7 +142,7 @@ func plannerBugs() []Bug {
 		Why:  "Tasks are placed on nodes that are drained.",
 	}, {
 		Name: "scheduler-host-port-twice", File: "manager/state/apply_task.go",
-		Old:  "if p.Mode == swarmnet.PublishHost && s.hostPortTaken(n.ID, p, t.ID) {",
+		Old:  "if p.Mode == swarmnet.PublishHost && s.hostPortTaken(n.ID, p, shares) {",
 		New:  "if false {",
 		Test: scripts,
 		Why:  "Two tasks on a node have one port of the host.",
