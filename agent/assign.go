@@ -17,6 +17,10 @@ func (a *Agent) assign(ctx context.Context, wg *sync.WaitGroup, set swarmnet.Ass
 			a.runners.Remove(ctx, wg, t.ID)
 			continue
 		}
+		if c := t.Spec.Container; c != nil && !t.Standalone() && set.Cluster.FeatureLevel < swarmnet.ContainerLevel {
+			t.Spec.Container = new(*c)
+			t.Spec.Container.Check.Off = true // such a cluster cannot store --no-healthcheck
+		}
 		t.Gone = a.departures.On(t.Lookup)
 		a.runners.Assign(ctx, wg, runner.Assignment{
 			Task: t, Revision: want.Revision, Env: environment(set, t.Task), Fabric: vnis != nil && hasAll(*vnis, t.Sandbox),

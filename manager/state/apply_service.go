@@ -61,6 +61,10 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 	if r := x.checkSecrets(s); r != nil {
 		return r
 	}
+	unnamed := slices.ContainsFunc(s.Task.Mounts, swarmnet.Mount.Unnamed)
+	if level := x.s.Level(); level < swarmnet.ContainerLevel && unnamed {
+		return reject(FailedPrecondition, "%v", needsLevel("a volume without a name", swarmnet.ContainerLevel, level))
+	}
 	if swarmnet.OnHost(s.Networks) {
 		return x.checkOnHost(s)
 	}
