@@ -11,6 +11,12 @@ import (
 
 // release removes everything of an ended task except for its record and its output.
 func (r *runner) release(ctx context.Context, want desired.Task) error {
+	if want.Status.State == swarmnet.TaskOrphaned && want.Spec.Container != nil && !want.Standalone() {
+		r.keepOutput(want) // it stays assigned as long as it is in the history, and so would its container
+		if err := r.cfg.Executor.Remove(ctx, r.id); err != nil {
+			return err
+		}
+	}
 	if r.released {
 		return nil
 	}
