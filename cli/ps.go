@@ -193,6 +193,9 @@ func (l listed) status(now time.Time) string {
 	case swarmnet.SandboxRestarting, swarmnet.SandboxExited:
 		return strings.TrimSpace(fmt.Sprintf("%s (%d) %s", title(l.State.String()), l.Status.ExitCode, ago(l.Finished, now)))
 	}
+	if l.Service != "" && l.Status.Message != "" { // a task says what it waits for
+		return title(l.State.String()) + " (" + l.Status.Message + ")"
+	}
 	return title(l.State.String())
 }
 

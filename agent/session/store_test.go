@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"path/filepath"
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
@@ -27,4 +28,16 @@ func FuzzFileIsSealedFromItsLevelOn(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestTheFileHasNoContentOfASecret(t *testing.T) {
+	set, path := swarmnet.EmptyAssignmentSet(), filepath.Join(t.TempDir(), "assignments")
+	set.Secrets["s"] = swarmnet.Secret{ID: "s", Name: "db", Versions: []swarmnet.SecretVersion{{Data: []byte("a")}}}
+	if err := save(path, sealed.Key{1}, set); err != nil {
+		t.Fatal(err)
+	}
+	got, err := Load(path, sealed.Key{1})
+	if s := got.Secrets["s"]; err != nil || s.Name != "db" || s.Versions != nil || set.Secrets["s"].Size() != 1 {
+		t.Errorf("the file has %#v (%v)", s, err)
+	}
 }

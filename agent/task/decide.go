@@ -174,7 +174,7 @@ func decideAbsent(in Input) Output {
 		preparing.Status.Message = NoSecrets
 		return preparing
 	case in.Image.Err != nil:
-		return released(swarmnet.TaskRejected, "its image is missing", in.Image.Err.Error())
+		return released(swarmnet.TaskRejected, swarmnet.ImageMissingMessage, in.Image.Err.Error())
 	case in.Image.Missing:
 		preparing.Status.Message = cmp.Or(in.Image.Progress, preparing.Status.Message)
 		return preparing
@@ -184,7 +184,7 @@ func decideAbsent(in Input) Output {
 		}
 		return preparing
 	case in.Desired == swarmnet.DesireReady:
-		preparing.Status.Message = "ready to start"
+		preparing.Status.Message = swarmnet.ReadyMessage
 		return preparing
 	}
 	return Output{

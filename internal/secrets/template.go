@@ -65,7 +65,7 @@ func (r *rendering) render(text []byte, on swarmnet.Node) ([]byte, error) {
 	for _, part := range t.Templates() {
 		countSteps(part.Root)
 	}
-	switch err := t.Execute(r, on); {
+	switch err := t.Execute(r, r.task.TemplateData(on)); {
 	case errors.Is(err, errTooLong):
 		return nil, errTooLong
 	case r.fault != nil && !secret:

@@ -182,7 +182,7 @@ func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Se
 }
 
 func (s *Server) ListServices(ctx context.Context, req *pb.ListServicesRequest) (*pb.ListServicesResponse, error) {
-	modes, err := wire.EnumsFromProto("filter modes", req.GetModes(), swarmnet.External)
+	modes, err := wire.EnumsFromProto("filter modes", req.GetModes(), swarmnet.GlobalJob)
 	if err != nil {
 		return nil, malformed(err)
 	}
