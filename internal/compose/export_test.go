@@ -1,0 +1,27 @@
+package compose
+
+// Origin returns the file or the text of a secret.
+func (s Secret) Origin() []any { return []any{s.file, s.text} }
+
+// Row is a key of the table. Its path has * for a name of the user's choice.
+type Row struct {
+	Path, Use, Note string
+	Leaf            bool
+}
+
+// Rows returns all keys.
+func Rows() (rows []Row) {
+	var walk func(path string, k key)
+	walk = func(path string, k key) {
+		for _, sub := range k.keys {
+			use := []string{"works", "passed over", "refused"}[sub.use]
+			rows = append(rows, Row{path + sub.name, use, sub.note, len(sub.keys) == 0})
+			if sub.shape == named {
+				sub.name += ".*"
+			}
+			walk(path+sub.name+".", sub)
+		}
+	}
+	walk("", topKey())
+	return rows
+}

@@ -1,0 +1,199 @@
+package compose
+
+import (
+	"slices"
+	"strings"
+)
+
+// shape is the form of a key's value.
+type shape uint8
+
+const (
+	oneText shape = iota
+	texts         // a list of texts
+	pairs         // a mapping of texts
+	hosts         // a list of NAME:ADDRESS
+	object        // a mapping with the keys of the table
+	objects       // a list of those
+	named         // a mapping from names to those
+)
+
+// use says what becomes of a key.
+type use uint8
+
+const (
+	works use = iota
+	passedOver
+	refused
+)
+
+// key is a row of the table of all keys. A test writes docs/stack-keys.md from it.
+type key struct {
+	name  string
+	shape shape
+	keys  []key
+	use   use
+	note  string // if the key does not work, the reason; otherwise a remark for the manual
+
+	short  func(*reader, *node) *node // expands a text in place of an object, or of a list of texts
+	listed bool                       // a list of names may stand for named objects
+	finish func(*reader, *node)       // completes an object
+
+	whole, wholeItem func(old, next *node) bool // see merge; the second is for each of named objects
+	identity         func(*node) string
+}
+
+func (k key) find(name string) (key, bool) {
+	if i := slices.IndexFunc(k.keys, func(sub key) bool { return sub.name == name }); i >= 0 {
+		return k.keys[i], true
+	}
+	return key{}, false
+}
+
+// each returns a row for each of the names.
+func each(names string, k key) (rows []key) {
+	for k.name = range strings.FieldsSeq(names) {
+		rows = append(rows, k)
+	}
+	return rows
+}
+
+func plain(names string) []key             { return each(names, key{}) }
+func shaped(s shape, names string) []key   { return each(names, key{shape: s}) }
+func noted(names, note string) []key       { return each(names, key{note: note}) }
+func pass(names, why string) []key         { return each(names, key{use: passedOver, note: why}) }
+func refuse(names, why string) []key       { return each(names, key{use: refused, note: why}) }
+func rows(all ...[]key) []key              { return slices.Concat(all...) }
+func nest(name string, all ...[]key) []key { return each(name, key{shape: object, keys: rows(all...)}) }
+
+func topKey() key {
+	external := each("external", key{shape: object, short: keepText, keys: plain("name")})
+	common := rows(plain("name"), external, shaped(pairs, "labels"))
+	content := rows(common, plain("file"), noted("environment", "the variable that has the content"),
+		noted("template_driver", "only golang"))
+	declared := func(name string, all ...[]key) []key {
+		return each(name, key{shape: named, keys: rows(all...), wholeItem: unlessEmpty, finish: finishFile})
+	}
+	return key{shape: object, keys: rows(
+		noted("version", "has no effect: all versions are read alike"),
+		noted("name", "has no effect: the command names the stack"),
+		each("services", key{shape: named, keys: serviceKeys(), finish: finishService}),
+		declared("networks", common, plain("internal attachable enable_ipv6"),
+			noted("enable_ipv4", "only true"), noted("driver", "only overlay"),
+			each("driver_opts", key{shape: pairs, note: "encrypted, the MTU and the VXLAN id; others are passed over"}),
+			nest("ipam", noted("driver", "only default"), pass("options", "the driver default has none"),
+				each("config", key{shape: objects,
+					keys: rows(plain("subnet ip_range gateway"), shaped(pairs, "aux_addresses"))}))),
+		declared("volumes", common, noted("driver", "only local"),
+			each("driver_opts", key{shape: pairs, note: "type, device and o, as for NFS, CIFS or a bind"})),
+		declared("secrets", content, refuse("driver driver_opts", "the managers keep secrets: use file or external")),
+		declared("configs", content, plain("content")),
+		refuse("include", "give each file by a -c of its own"),
+		refuse("jobs", "write a service with deploy.mode replicated-job"),
+		refuse("models", "swarmnet runs no models"),
+	)}
+}
+
+func serviceKeys() []key {
+	return rows(
+		plain("image hostname user working_dir init read_only stdin_open tty stop_signal stop_grace_period"),
+		plain("oom_score_adj shm_size platform"),
+		shaped(pairs, "environment labels sysctls"),
+		shaped(texts, "cap_add cap_drop dns dns_opt dns_search group_add label_file tmpfs"),
+		shaped(hosts, "extra_hosts"),
+		each("command entrypoint", key{shape: texts, short: splitWords, whole: unlessEmpty}),
+		each("env_file", key{shape: objects, short: as("path"),
+			keys: rows(plain("path required"), noted("format", "only raw: values are always taken as they are"))}),
+		each("profiles", key{shape: texts, note: "the service is left out unless COMPOSE_PROFILES names one"}),
+		each("security_opt", key{shape: texts, note: "no-new-privileges; others are passed over"}),
+		each("ulimits", key{shape: named, short: as("soft", "hard"), keys: plain("soft hard")}),
+		each("devices", key{shape: objects, short: shortDevice, identity: byTarget,
+			keys: plain("source target permissions")}),
+		each("secrets configs", key{shape: objects, short: as("source"), identity: bySource,
+			keys: plain("source target uid gid mode")}),
+		each("depends_on", key{shape: named, listed: true, note: "orders the deploy, not restarts", keys: rows(
+			plain("condition required"), pass("restart", "a service is replaced only if it changes itself"))}),
+		each("logging", key{shape: object, whole: forOtherDriver, keys: rows(
+			noted("driver", "output stays on the node, whatever the driver"),
+			each("options", key{shape: pairs, note: "max-size and max-file"}))}),
+		nest("healthcheck", plain("disable interval timeout retries start_period start_interval"),
+			each("test", key{shape: texts, short: shortTest, whole: unlessEmpty})),
+		noted("pull_policy", "always, missing or never"),
+		noted("restart", "if there is no deploy.restart_policy"),
+		noted("cpus mem_limit mem_reservation pids_limit scale", "if deploy does not set the same"),
+		noted("isolation", "only default"),
+		networkKeys(), volumeKeys(), deployKeys(),
+		nest("x-swarmnet", shaped(texts, "allow-from"), shaped(pairs, "secret-env"),
+			plain("on-node-loss fence-after keep-addresses health-tcp health-http")),
+		missingServiceKeys(),
+	)
+}
+
+func networkKeys() []key {
+	return rows(
+		each("ports", key{shape: objects, short: shortPort, identity: byPublished, keys: rows(
+			plain("target published protocol mode name"), noted("host_ip", "publishes in host mode"),
+			pass("app_protocol", "ports are balanced by connection"))}),
+		each("networks", key{shape: named, listed: true, keys: rows(
+			each("aliases", key{shape: texts, whole: unlessEmpty}),
+			pass("ipv4_address ipv6_address link_local_ips mac_address",
+				"the managers choose addresses; see x-swarmnet.keep-addresses"),
+			pass("driver_opts gw_priority interface_name priority use_service_name_alias",
+				"the interfaces of tasks have no settings"))}),
+	)
+}
+
+func volumeKeys() []key {
+	return each("volumes", key{shape: objects, short: shortVolume, finish: finishVolume, identity: byTarget, keys: rows(
+		noted("type", "volume, bind or tmpfs"), plain("source target read_only"),
+		noted("consistency", "has no effect on Linux"),
+		nest("bind", plain("propagation create_host_path"), noted("recursive", "only enabled"),
+			pass("selinux", "files are not relabelled")),
+		nest("volume", plain("nocopy subpath"), shaped(pairs, "labels")),
+		nest("tmpfs", plain("size mode")),
+		refuse("image", "an image cannot be mounted"),
+	)})
+}
+
+func deployKeys() []key {
+	return nest("deploy",
+		plain("mode replicas endpoint_mode"), shaped(pairs, "labels"),
+		nest("update_config rollback_config",
+			plain("parallelism delay failure_action monitor max_failure_ratio order")),
+		nest("restart_policy", plain("condition delay max_attempts window")),
+		nest("placement", shaped(texts, "constraints"), plain("max_replicas_per_node"),
+			each("preferences", key{shape: objects, keys: plain("spread")})),
+		nest("resources", nest("limits", plain("cpus memory pids")),
+			nest("reservations", plain("cpus memory"), refuse("devices generic_resources", noDevices))),
+	)
+}
+
+const noDevices = "the scheduler counts no devices: use the service's key devices, and a constraint"
+
+// missingServiceKeys returns the keys that do not work. Those that Docker passes over are passed over here, too.
+func missingServiceKeys() []key {
+	return rows(
+		pass("build", "build and push the image first"),
+		pass("develop attach", "it is for Compose on one machine"),
+		pass("container_name", "tasks are named after their service"),
+		pass("expose", "members of a network reach all ports of each other"),
+		pass("links external_links", "services find each other by name on their networks"),
+		pass("network_mode", "use networks; for the host's, an external network with the name host"),
+		pass("privileged", "use cap_add and devices"),
+		pass("cgroup cgroup_parent ipc pid userns_mode uts", "tasks share no namespace or cgroup with others"),
+		pass("domainname mac_address", "tasks have no such setting"),
+		pass("annotations", "use labels"),
+		pass("pull_refresh_after", "each deploy asks the registry"),
+		pass("blkio_config cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset "+
+			"mem_swappiness memswap_limit oom_kill_disable storage_opt", "only deploy.resources limits a task"),
+		refuse("credential_spec", "it is for Windows"),
+		refuse("device_cgroup_rules gpus", noDevices),
+		refuse("extends", "use a YAML anchor, or a second file with -c"),
+		refuse("models provider", "a service runs an image"),
+		refuse("pre_start post_start pre_stop", "there are no hooks: use the entrypoint, or a job and depends_on"),
+		refuse("runtime", "all containers run with runc"),
+		refuse("umask", "set it in the entrypoint"),
+		refuse("use_api_socket", noDockerAPI),
+		refuse("volumes_from", "name the volumes in both services"),
+	)
+}

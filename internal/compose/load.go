@@ -1,0 +1,214 @@
+// Package compose reads stack files, which have the Compose format.
+//
+// Load checks the keys of each file against one table, replaces variables, expands short forms, and merges the files.
+// Document.Stack then builds the specs that `docker stack deploy` would send, and translates them. Every warning and
+// every refusal names a file and a line.
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/swarmnet/swarmnet/internal/textfile"
+)
+
+// These are the limits of a stack. docs/stacks.md lists them.
+const (
+	MaxFileSize = 4 << 20
+	maxNesting  = 64
+	maxValues   = 500_000  // after aliases and ranges of ports are expanded
+	maxText     = 64 << 20 // bytes of all values, after variables are replaced
+)
+
+// Source is the content of a stack file.
+type Source struct {
+	Name string
+	Data []byte
+}
+
+// Options are the surroundings of the files.
+type Options struct {
+	// Dir is the absolute directory at which relative paths start.
+	Dir string
+	// Env returns a variable of the environment. It wins over EnvFiles, of which a later one wins over an earlier one.
+	Env      func(name string) (string, bool)
+	EnvFiles []string
+	// Verbatim leaves variables as they are. The result can only be printed.
+	Verbatim bool
+}
+
+// Document is the merged content of stack files, with all values in their long forms.
+type Document struct {
+	r    *reader
+	root *node
+}
+
+// reader is the state of reading one stack.
+type reader struct {
+	Options
+	report
+	vars         map[string]string // of EnvFiles
+	unset        map[string]bool   // variables of which a warning has told
+	values, text int               // used so far
+}
+
+// Load reads and merges files. A later file overrides an earlier one. The error is of type Problems.
+func Load(files []Source, o Options) (*Document, error) {
+	r := &reader{Options: o, vars: map[string]string{}, unset: map[string]bool{}}
+	for _, name := range o.EnvFiles {
+		r.readDotEnv(name)
+	}
+	d, top := &Document{r: r}, topKey()
+	for _, f := range files {
+		if y := r.parse(f); y != nil {
+			d.root = merge(top, d.root, r.read(top, y, Place{File: f.Name, Line: y.Line}))
+		}
+	}
+	if len(r.refusals) == 0 && len(d.root.get("services").names()) == 0 && len(files) > 0 {
+		r.refuse(Place{File: files[0].Name}, "it has no services: a stack file lists them under the key services")
+	}
+	return d, r.err()
+}
+
+// Warnings returns what Load and Stack have passed over or found doubtful, also if they have failed.
+func (d *Document) Warnings() []Problem { return sorted(d.r.warnings) }
+
+// parse returns the top mapping of a file, or nil.
+func (r *reader) parse(f Source) *yaml.Node {
+	whole := Place{File: f.Name}
+	if len(f.Data) > MaxFileSize {
+		r.refuse(whole, "it is larger than %d MiB: split the stack", MaxFileSize>>20)
+		return nil
+	}
+	text, err := textfile.Decode(f.Data)
+	if err != nil {
+		r.refuse(whole, "%v", err)
+		return nil
+	}
+	var top *yaml.Node
+	for dec := yaml.NewDecoder(strings.NewReader(text)); ; {
+		var doc yaml.Node
+		switch err := dec.Decode(&doc); {
+		case errors.Is(err, io.EOF):
+			return top
+		case err != nil:
+			r.refuseSyntax(whole, text, err)
+			return nil
+		case len(doc.Content) == 0 || isNull(doc.Content[0]):
+		case top != nil:
+			r.refuse(Place{File: f.Name, Line: doc.Line}, "a second document begins: give it a file of its own")
+			return nil
+		default:
+			top = doc.Content[0]
+		}
+	}
+}
+
+// refuseSyntax reports an error of the parser. That names the start of a block, so the cause may be further down.
+func (r *reader) refuseSyntax(at Place, text string, err error) {
+	why := strings.TrimPrefix(err.Error(), "yaml: ")
+	if rest, ok := strings.CutPrefix(why, "line "); ok {
+		number, rest, _ := strings.Cut(rest, ": ")
+		at.Line, _ = strconv.Atoi(number)
+		why = rest
+	}
+	if line := badIndent(text, at.Line); line > 0 && line <= at.Line+2 {
+		at.Line, why = line, "the line is indented by a tab or a no-break space: use spaces"
+	}
+	r.refuse(at, "this is not YAML: %s", why)
+}
+
+// badIndent returns the number of the first line, from a given one on, that is not indented by spaces.
+func badIndent(text string, from int) int {
+	number := 0
+	for line := range strings.Lines(text) {
+		if number++; number >= from && strings.IndexAny(strings.TrimLeft(line, " "), "\t\u00a0") == 0 {
+			return number
+		}
+	}
+	return 0
+}
+
+// spend counts values and bytes, and reports whether the limits allow them.
+func (r *reader) spend(at Place, values, bytes int) bool {
+	if r.values > maxValues || r.text > maxText {
+		return false
+	}
+	switch r.values, r.text = r.values+values, r.text+bytes; {
+	case r.values > maxValues:
+		r.refuse(at, "the stack has more than %d values, with aliases and ranges written out", maxValues)
+	case r.text > maxText:
+		r.refuse(at, "the stack has more than %d MiB of text, with aliases and variables written out", maxText>>20)
+	default:
+		return true
+	}
+	r.closed = true
+	return false
+}
+
+// path returns the absolute form of a path in a file.
+func (r *reader) path(p string) string {
+	if home, ok := r.lookup("HOME"); ok && (p == "~" || strings.HasPrefix(p, "~/")) {
+		p = home + p[1:]
+	}
+	if filepath.IsAbs(p) || r.open(p) {
+		return p
+	}
+	return filepath.Join(r.Dir, p)
+}
+
+// open reports whether a text still has variables.
+func (r *reader) open(text string) bool { return r.Verbatim && strings.Contains(text, "$") }
+
+// YAML returns the document as one file with the same meaning. It lacks the keys that are passed over.
+func (d *Document) YAML() ([]byte, error) {
+	var out strings.Builder
+	enc := yaml.NewEncoder(&out)
+	enc.SetIndent(2)
+	if err := enc.Encode(d.r.encode(d.root)); err != nil {
+		return nil, fmt.Errorf("cannot write the stack: %w", err)
+	}
+	return []byte(out.String()), nil
+}
+
+func (r *reader) encode(n *node) *yaml.Node {
+	switch n.kind {
+	case scalar:
+		text := n.text
+		if !r.Verbatim {
+			text = strings.ReplaceAll(text, "$", "$$")
+		}
+		return encodeText(text, n.tag)
+	case list:
+		y := &yaml.Node{Kind: yaml.SequenceNode}
+		for _, item := range n.items {
+			y.Content = append(y.Content, r.encode(item))
+		}
+		return y
+	case mapping:
+		y := &yaml.Node{Kind: yaml.MappingNode}
+		for _, name := range n.names() {
+			y.Content = append(y.Content, encodeText(name, ""), r.encode(n.keys[name]))
+		}
+		return y
+	}
+	return encodeText("null", "!!null")
+}
+
+func encodeText(text, tag string) *yaml.Node {
+	y := &yaml.Node{Kind: yaml.ScalarNode, Tag: tag, Value: text}
+	if tag == "" {
+		y.Tag = "!!str"
+	}
+	// The encoder's block style loses leading white space, and it leaves the merge key without quotes.
+	if text != strings.TrimLeft(text, " \t\n\u2028\u2029") || text == "<<" {
+		y.Style = yaml.DoubleQuotedStyle
+	}
+	return y
+}

@@ -1,0 +1,138 @@
+package compose
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/limits"
+)
+
+// Network is a network that services of a stack use. Of an external one, Spec has only the name.
+type Network struct {
+	Place
+	Spec     swarmnet.NetworkSpec
+	External bool
+	// SaysIPv6 is set if the files decide whether it has IPv6.
+	SaysIPv6 bool
+}
+
+func (b *builder) attachments(service string, n *node) (out []swarm.NetworkAttachmentConfig) {
+	keys := n.get("networks").names()
+	if len(keys) == 0 {
+		keys = []string{"default"}
+	}
+	for _, key := range keys {
+		at := cmp.Or(n.get("networks", key), n)
+		declared := b.root.get("networks", key)
+		if key != "default" {
+			b.declared("networks", key, at.Place)
+		}
+		b.networks[key] = cmp.Or(declared, at).Place
+		name, _ := b.nameOf(key, declared)
+		a := swarm.NetworkAttachmentConfig{Target: name, Aliases: at.get("aliases").strs()}
+		if !slices.Contains(driver.Predefined(), name) {
+			a.Aliases = append(a.Aliases, service)
+		}
+		out = append(out, a)
+	}
+	slices.SortFunc(out, func(a, b swarm.NetworkAttachmentConfig) int { return cmp.Compare(a.Target, b.Target) })
+	return out
+}
+
+// onNodeNetworks adapts a spec to the networks host and bridge, which every node has.
+func (b *builder) onNodeNetworks(s *Service) {
+	spec, at := &s.Spec, s.At("networks")
+	is := func(name swarmnet.NetworkID) func(swarmnet.NetworkAttachment) bool {
+		return func(a swarmnet.NetworkAttachment) bool { return a.Network == name }
+	}
+	if slices.ContainsFunc(spec.Networks, is(swarmnet.DriverBridge)) && len(spec.Networks) > 1 {
+		b.warn(at, "the network bridge is passed over: tasks are on it only if they have no other")
+	}
+	spec.Networks = slices.DeleteFunc(spec.Networks, is(swarmnet.DriverBridge))
+	switch {
+	case slices.ContainsFunc(spec.Networks, is(swarmnet.DriverNone)):
+		b.refuse(at, "the network none is not for services: declare one with internal true")
+	case !slices.ContainsFunc(spec.Networks, is(swarmnet.DriverHost)):
+	case len(spec.Networks) > 1 || len(spec.Networks[0].Aliases) > 0:
+		b.refuse(at, "the network host goes with no other network, and with no alias")
+	default:
+		if len(spec.Ports) > 0 {
+			b.warn(s.At("ports"), "passed over: on the network host, tasks listen on their nodes")
+		}
+		spec.Networks[0].Network, spec.Ports = swarmnet.PredefinedNetworkID(swarmnet.DriverHost), nil
+	}
+}
+
+func (b *builder) usedNetworks() (out []Network) {
+	own := map[string]bool{}
+	for _, key := range slices.Sorted(maps.Keys(b.networks)) {
+		n, nw := b.root.get("networks", key), Network{Place: b.networks[key]}
+		nw.Spec.Name, nw.External = b.nameOf(key, n)
+		switch {
+		case nw.External && slices.Contains(driver.Predefined(), nw.Spec.Name):
+			continue
+		case nw.External:
+		case own[nw.Spec.Name]:
+			b.refuse(nw.Place, "another network of the stack has the name %s, too", nw.Spec.Name)
+		default:
+			own[nw.Spec.Name] = true
+			b.network(&nw, n)
+		}
+		out = append(out, nw)
+	}
+	return out
+}
+
+func (b *builder) network(nw *Network, n *node) {
+	s := &nw.Spec
+	s.Driver, s.Labels = swarmnet.DriverOverlay, b.labels(n.get("labels"))
+	s.Internal, s.Attachable = b.truth(n.get("internal")), b.truth(n.get("attachable"))
+	s.IPv6, nw.SaysIPv6 = b.truth(n.get("enable_ipv6")), n.get("enable_ipv6") != nil
+	if d := n.get("driver"); d.str() != "" && d.text != s.Driver {
+		b.refuse(d.Place, "services need an overlay network, not %s: leave the driver out", d.text)
+	}
+	if four := n.get("enable_ipv4"); four != nil && !b.truth(four) {
+		b.refuse(four.Place, "every network has IPv4: leave this out")
+	}
+	b.networkOptions(s, n.get("driver_opts"))
+	b.oneOf(n.get("ipam", "driver"), "default")
+	for _, c := range n.get("ipam", "config").all() {
+		subnet := swarmnet.IPAMConfig{
+			Subnet: b.prefix(c.get("subnet")), Range: b.prefix(c.get("ip_range")), Gateway: b.addr(c.get("gateway")),
+			Aux: map[string]netip.Addr{},
+		}
+		for _, name := range c.get("aux_addresses").names() {
+			subnet.Aux[name] = b.addr(c.get("aux_addresses", name))
+		}
+		s.IPAM = append(s.IPAM, subnet)
+	}
+	b.accept(nw.Place, cmp.Or(s.Validate(), limits.Network(*s).Check()))
+}
+
+func (b *builder) networkOptions(s *swarmnet.NetworkSpec, n *node) {
+	s.Options = map[string]string{}
+	for _, name := range n.names() {
+		switch v := n.get(name); name {
+		case swarmnet.OptionEncrypted:
+			s.Encrypted = v.text == "" || b.truth(v)
+		case swarmnet.OptionMTU, "com.docker.network.driver.mtu":
+			s.Options[swarmnet.OptionMTU] = v.text
+		case swarmnet.OptionVNI, "com.docker.network.driver.overlay.vxlanid_list":
+			s.Options[swarmnet.OptionVNI] = v.text
+		default:
+			b.warn(v.Place, "passed over: overlay networks have no such option")
+		}
+	}
+}
+
+func (b *builder) prefix(n *node) netip.Prefix {
+	p, err := netip.ParsePrefix(n.str())
+	b.want(n, err == nil || n == nil, "a subnet such as 10.1.0.0/24")
+	return p
+}

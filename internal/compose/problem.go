@@ -1,0 +1,110 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// maxProblems is the number of refusals, and of warnings, after which further ones are dropped.
+const maxProblems = 1000
+
+// Place is the origin of a value.
+type Place struct {
+	File string
+	Line int    // 0: the whole file
+	Key  string // such as services.web.ports[0]
+}
+
+// Problem returns a problem at this place.
+func (p Place) Problem(format string, args ...any) Problem {
+	return Problem{p, fmt.Sprintf(format, args...)}
+}
+
+func (p Place) child(name string, line int) Place {
+	return Place{p.File, line, strings.TrimPrefix(p.Key+"."+name, ".")}
+}
+
+func (p Place) item(i, line int) Place { return Place{p.File, line, fmt.Sprintf("%s[%d]", p.Key, i)} }
+
+// Problem is a warning, or a reason to refuse a stack.
+type Problem struct {
+	Place
+	Text string
+}
+
+func (p Problem) Error() string {
+	s := p.File
+	if p.Line > 0 {
+		s += fmt.Sprintf(":%d", p.Line)
+	}
+	if p.Key != "" {
+		s += ": " + p.Key
+	}
+	return s + ": " + p.Text
+}
+
+// Problems are all reasons to refuse a stack.
+type Problems []Problem
+
+func (all Problems) Error() string {
+	lines := make([]string, len(all))
+	for i, p := range all {
+		lines[i] = p.Error()
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Err returns the problems in the order of their lines, or nil if there are none.
+func (all Problems) Err() error {
+	if len(all) == 0 {
+		return nil
+	}
+	return Problems(sorted(all))
+}
+
+func sorted(all []Problem) []Problem {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b Problem) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
+	})
+}
+
+// report collects problems. One in an anchor is told once, however many aliases repeat it.
+type report struct {
+	warnings, refusals Problems
+	told               map[Problem]bool
+	faults             int  // calls of refuse
+	closed             bool // a limit has ended the reading, so further problems would only be its results
+}
+
+func (r *report) warn(at Place, format string, args ...any) {
+	r.add(&r.warnings, at.Problem(format, args...))
+}
+
+func (r *report) refuse(at Place, format string, args ...any) {
+	r.faults++
+	r.add(&r.refusals, at.Problem(format, args...))
+}
+
+// accept refuses an error, and reports whether there was none.
+func (r *report) accept(at Place, err error) bool {
+	if err != nil {
+		r.refuse(at, "%v", err)
+	}
+	return err == nil
+}
+
+func (r *report) add(to *Problems, p Problem) {
+	same := p
+	same.Key = p.Key[strings.LastIndexByte(p.Key, '.')+1:]
+	if r.closed || r.told[same] || len(*to) >= maxProblems {
+		return
+	}
+	if r.told == nil {
+		r.told = map[Problem]bool{}
+	}
+	r.told[same], *to = true, append(*to, p)
+}
+
+func (r *report) err() error { return r.refusals.Err() }

@@ -1,0 +1,163 @@
+package compose
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// These are Docker's labels. A stack is nothing but the objects that have its name in LabelStack.
+const (
+	LabelStack = "com.docker.stack.namespace"
+	LabelImage = "com.docker.stack.image" // of a service: the image as the file names it
+)
+
+// Stack has the objects that the files describe, each list in the order of the keys.
+type Stack struct {
+	Name     string
+	Services []Service
+	Networks []Network // those that services use
+	Secrets  []Secret  // with the configs; of external ones, those that services use
+	// Inactive has the names of the services that their profiles leave out.
+	Inactive []string
+}
+
+// Service is a service of a stack.
+type Service struct {
+	Place
+	// Docker is what `docker stack deploy` would send, without the ids of secrets and configs.
+	Docker swarm.ServiceSpec
+	// Spec is valid. It has networks by their names, and no versions of secrets.
+	Spec  swarmnet.ServiceSpec
+	Needs []Need // they form no cycle
+
+	node *node
+}
+
+// At returns the place of a key of the service, or else of the nearest one above it.
+func (s Service) At(path ...string) Place {
+	for ; s.node.get(path...) == nil; path = path[:len(path)-1] {
+	}
+	return s.node.get(path...).Place
+}
+
+// Need is an entry of depends_on.
+type Need struct {
+	Service  string // its name in the cluster
+	Outcome  bool   // its health or success is asked for, and not only its start
+	Optional bool   // its failure holds nothing back
+}
+
+// builder is the state of Document.Stack.
+type builder struct {
+	*reader
+	root     *node
+	name     string
+	networks map[string]Place // the used ones, by their keys
+	secrets  map[*node]bool   // the used ones
+}
+
+// Stack returns the objects for a stack with a name. It reads no secrets or configs. The error is of type Problems.
+func (d *Document) Stack(name string) (Stack, error) {
+	b := builder{reader: d.r, root: d.root, name: name, networks: map[string]Place{}, secrets: map[*node]bool{}}
+	out := Stack{Name: name}
+	for _, key := range d.root.get("services").names() {
+		n := d.root.get("services", key)
+		if b.active(n) {
+			out.Services = append(out.Services, b.service(key, n))
+			continue
+		}
+		b.warn(n.get("profiles").Place, "the service is left out, because COMPOSE_PROFILES names none of these")
+		out.Inactive = append(out.Inactive, b.scoped(key))
+	}
+	b.order(out.Services)
+	out.Networks = b.usedNetworks()
+	out.Secrets = append(b.contents(swarmnet.KindSecret), b.contents(swarmnet.KindConfig)...)
+	return out, b.err()
+}
+
+func (b *builder) active(service *node) bool {
+	chosen, _ := b.lookup("COMPOSE_PROFILES")
+	profiles := service.get("profiles").strs()
+	return len(profiles) == 0 || slices.ContainsFunc(strings.Split(chosen, ","), func(p string) bool {
+		return p == "*" || slices.Contains(profiles, strings.TrimSpace(p))
+	})
+}
+
+func (b *builder) scoped(key string) string { return b.name + "_" + key }
+
+// labels returns the labels of an object, with that of the stack.
+func (b *builder) labels(all ...*node) map[string]string {
+	out := map[string]string{}
+	for _, n := range all {
+		maps.Copy(out, n.pairs())
+	}
+	out[LabelStack] = b.name
+	return out
+}
+
+// declared returns the entry for a key in a section at the top of the files. A missing one is refused.
+func (b *builder) declared(section, key string, at Place) *node {
+	n := b.root.get(section, key)
+	if n == nil {
+		b.refuse(at, "%q is not declared: add it under the top key %s", key, section)
+	}
+	return n
+}
+
+// nameOf returns the name of a declared object in the cluster, and whether it is external.
+func (b *builder) nameOf(key string, n *node) (name string, external bool) {
+	name, e := n.get("name").str(), n.get("external")
+	if e == nil || e.kind == scalar && !b.truth(e) {
+		return cmp.Or(name, b.scoped(key)), false
+	}
+	if old := e.get("name").str(); old != "" && name != "" && old != name {
+		b.refuse(e.Place, "the name is given twice: keep %q or %q", name, old)
+	}
+	return cmp.Or(name, e.get("name").str(), key), true
+}
+
+// order fills in the needs of the services. It passes over those that cannot be met, as Docker deploys such files.
+func (b *builder) order(services []Service) {
+	byName, open, done := map[string]*Service{}, map[*Service]bool{}, map[*Service]bool{}
+	for i := range services {
+		byName[services[i].Docker.Name] = &services[i]
+	}
+	var visit func(s *Service)
+	visit = func(s *Service) {
+		if done[s] {
+			return
+		}
+		open[s], done[s] = true, true
+		for _, key := range s.node.get("depends_on").names() {
+			n, other := s.node.get("depends_on", key), byName[b.scoped(key)]
+			switch {
+			case other == nil:
+				b.warn(n.Place, "passed over: the stack has no such service")
+			case open[other]:
+				b.warn(n.Place, "passed over: it closes a cycle")
+			default:
+				visit(other)
+				s.Needs = append(s.Needs, b.dependency(n, other))
+			}
+		}
+		open[s] = false
+	}
+	for i := range services {
+		visit(&services[i])
+	}
+}
+
+func (b *builder) dependency(n *node, other *Service) Need {
+	const started, completed = "service_started", "service_completed_successfully"
+	condition := cmp.Or(b.oneOf(n.get("condition"), started, "service_healthy", completed), started)
+	if mode := other.Docker.Mode; condition == completed && mode.ReplicatedJob == nil && mode.GlobalJob == nil {
+		b.refuse(n.Place, "only a job completes: give that service deploy.mode replicated-job")
+	}
+	return Need{other.Docker.Name, condition != started, n.get("required") != nil && !b.truth(n.get("required"))}
+}
