@@ -14,9 +14,9 @@ var helpTexts = map[string]helpText{
 	"swarmnet": {long: `Run containers and programs on a cluster of hosts, and connect them by networks.
 
 A sandbox is a container, or a program of the host with a network of its own. Commands for sandboxes
-stand alone, like docker's for containers (run, ps, exec, …). Commands for networks, services, nodes
-and the cluster begin with that noun. Docker's nouns "container" and "swarm" work, too. To try
-swarmnet, "swarmnet lab up" starts a whole cluster on this machine.`},
+stand alone, like docker's for containers (run, ps, exec, …). Commands for networks, services, stacks,
+nodes and the cluster begin with that noun. Docker's nouns "container" and "swarm" work, too.
+To try swarmnet, "swarmnet lab up" starts a whole cluster on this machine.`},
 
 	"network": {long: `Manage networks. Bridge, macvlan and cni networks belong to this node, overlay networks to its
 cluster.`},

@@ -88,6 +88,8 @@ var exampleNeeds = map[string]string{
 	"service rollback":         "s service update --label-add a=b web",
 	"service scale":            "s service create -d --name api -- swarmnet whoami",
 	"service update --env-add": "s service update --replicas 1 --host-add db:192.0.2.6 web",
+	"stack ps":                 "s stack deploy -c stack.yml shop",
+	"stack services":           "s stack deploy -c stack.yml shop",
 	"start -ai":                "s run -i --name shell -- sh",
 	"start db":                 "s stop db",
 	"stop $(":                  "box other -l tier=test",
@@ -113,7 +115,8 @@ func exampleDir(t *testing.T) string {
 	dir := t.TempDir()
 	files := map[string]string{
 		"program": "#!/bin/sh\nexec swarmnet whoami\n", "secret": "a long passphrase\n",
-		"daemon.yaml": "log-level: warn\n",
+		"daemon.yaml": "log-level: warn\n", "production.yml": "services: {web: {environment: [MODE=live]}}\n",
+		"stack.yml": "services: {web: " + idleService + "}\n",
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {

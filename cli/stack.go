@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/stack"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (a *app) stackCmd() *cobra.Command {
+	cmd := group(&cobra.Command{Use: "stack", Short: "Deploy and manage stacks from Compose files",
+		Long: `Deploy and manage stacks, like docker stack. A stack is the services, networks, secrets and configs
+that a Compose file describes. They are named STACK_KEY, and have the label com.docker.stack.namespace.`})
+	cmd.AddCommand(a.stackDeployCmd(), a.stackConfigCmd(), a.stackLsCmd(), a.stackServicesCmd(), a.stackPsCmd(),
+		a.stackRmCmd())
+	return cmd
+}
+
+func stackNames(ctx context.Context, c pb.ControlClient) (out []ref, _ error) {
+	services, err := ops.ListServices(ctx, c)
+	for _, s := range services {
+		if r := (ref{name: stack.Of(s.GetSpec().GetLabels())}); r.name != "" && !slices.Contains(out, r) {
+			out = append(out, r)
+		}
+	}
+	return out, err
+}
+
+func (a *app) stackLsCmd() *cobra.Command {
+	type row struct {
+		Name, Services string // as in Docker, the number is a text
+		Converged      bool
+	}
+	return lsCmd(a, lister[[]serviceInfo, row]{
+		short:   "List stacks",
+		long:    "List the stacks, each with the number of its services, and whether all of them have converged.",
+		example: "  swarmnet stack ls",
+		columns: []column[row]{{"NAME", "Name"}, {"SERVICES", "Services"}, {"CONVERGED", "Converged"}},
+		quiet:   func(r row) string { return r.Name }, quietText: "names only",
+		list: func(ctx context.Context, _ bool) (stacks [][]serviceInfo, _ error) {
+			all, err := a.ops().Services(ctx)
+			byName := map[string][]serviceInfo{}
+			for _, s := range all {
+				if name := stack.Of(s.Spec.Labels); name != "" {
+					byName[name] = append(byName[name], s)
+				}
+			}
+			names := sortedKeys(byName)
+			ordered.SortBy(names, ordered.NaturalKey)
+			for _, name := range names {
+				stacks = append(stacks, byName[name])
+			}
+			return stacks, err
+		},
+		row: func(services []serviceInfo, _ bool) row {
+			busy := slices.ContainsFunc(services, func(s serviceInfo) bool { return !s.Status.Converged })
+			return row{stack.Of(services[0].Spec.Labels), strconv.Itoa(len(services)), !busy}
+		},
+	})
+}
+
+// stackServices returns the services of a stack, and an error if there are none.
+func (a *app) stackServices(ctx context.Context, name string) ([]serviceInfo, error) {
+	all, err := a.ops().Services(ctx)
+	all = slices.DeleteFunc(all, func(s serviceInfo) bool { return name == "" || stack.Of(s.Spec.Labels) != name })
+	if err == nil && len(all) == 0 {
+		err = fmt.Errorf("stack %q has no services: `swarmnet stack ls` lists the stacks", name)
+	}
+	return all, err
+}
+
+func (a *app) stackServicesCmd() *cobra.Command {
+	var name string
+	cmd := a.servicesCmd(func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.stackServices(ctx, name) })
+	cmd.Use, cmd.Aliases, cmd.Short = "services STACK", nil, "List the services of a stack"
+	cmd.Long, cmd.Example = `List the services of a stack, as "service ls" does.`, "  swarmnet stack services shop"
+	cmd.Args, cmd.ValidArgsFunction = exactly("STACK"), a.complete(1, stackNames)
+	list := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		name, a.old.accept = args[0], true
+		return list(cmd, nil)
+	}
+	return cmd
+}
+
+func (a *app) stackPsCmd() *cobra.Command {
+	cmd := a.tasksCmd("ps STACK", "List the tasks of a stack",
+		func(ctx context.Context, args []string) (sources []taskSource, _ error) {
+			services, err := a.stackServices(ctx, args[0])
+			for _, s := range services {
+				sources = append(sources, taskSource{Service: string(s.ID)})
+			}
+			return sources, err
+		})
+	cmd.Long = `List the tasks of all services of a stack, as "service ps" does.`
+	cmd.Example = "  swarmnet stack ps shop --filter desired-state=running"
+	cmd.Args, cmd.ValidArgsFunction = exactly("STACK"), a.complete(1, stackNames)
+	return cmd
+}
+
+func (a *app) stackRmCmd() *cobra.Command {
+	var detach bool
+	cmd := &cobra.Command{Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove stacks",
+		Long: `Remove the services, networks, secrets and configs of stacks. Volumes and external objects stay.
+
+Unlike docker stack rm, it returns when the tasks have stopped, so a deploy can follow at once.`,
+		Example: "  swarmnet stack rm shop", Args: atLeast("STACK"), ValidArgsFunction: a.complete(0, stackNames),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if slices.Contains(names, "") {
+				return usageError{stack.CheckName("")}
+			}
+			var errs []error
+			for _, name := range names {
+				found, err := stack.Remove(cmd.Context(), a.ops(), name, !detach, a.newBoard(false).begin)
+				if err != nil {
+					errs = append(errs, errors.New(explain(err)))
+				} else if !found {
+					a.note(fmt.Sprintf("stack %q has nothing to remove", name))
+				}
+			}
+			return errors.Join(errs...)
+		}}
+	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "wait only for tasks that hold a network, a secret or a config")
+	return cmd
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/stack"
+)
+
+// deployFlags are the flags of stack deploy.
+type deployFlags struct {
+	stackFiles
+	waitFlags
+	prune, dryRun, withAuth bool
+	resolve, format         string
+}
+
+func (a *app) stackDeployCmd() *cobra.Command {
+	var f deployFlags
+	resolves := []string{string(stack.ResolveAlways), string(stack.ResolveChanged), string(stack.ResolveNever)}
+	cmd := &cobra.Command{Use: "deploy STACK", Aliases: []string{"up"}, Short: "Create or update a stack",
+		Long: `Create or update a stack from Compose files. The whole stack is checked before the first change, and
+only what differs is changed. Services start in the order of depends_on. The command waits for all of
+them, and fails if one does not start or is rolled back. If it is interrupted, run it again.
+
+Like docker stack deploy, but it waits by default, reads .env, and gives a secret or a config whose
+file has changed a new version.`,
+		Example: `  swarmnet stack deploy -c stack.yml shop
+  swarmnet stack deploy -c stack.yml -c production.yml --prune --dry-run shop`,
+		Args: exactly("STACK"), ValidArgsFunction: a.complete(1, stackNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch err := stack.CheckName(args[0]); {
+			case err != nil:
+				return usageError{err}
+			case !slices.Contains(resolves, f.resolve):
+				return usagef("--resolve-image %q: one of %s is wanted", f.resolve, strings.Join(resolves, ", "))
+			case f.format != "" && (f.format != "json" || !f.dryRun):
+				return usagef("--format %q: only json is possible, and only with --dry-run", f.format)
+			}
+			return a.deployStack(cmd.Context(), args[0], f)
+		}}
+	f.stackFiles.add(a, cmd)
+	f.waitFlags.add(cmd)
+	flags := cmd.Flags()
+	flags.BoolVar(&f.prune, "prune", false, "remove the stack's objects that the files no longer have, but no volume")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "check the stack and show the differences, but change nothing")
+	flags.StringVar(&f.format, "format", "", "json: with --dry-run, print an object for each change")
+	flags.BoolVar(&f.withAuth, "with-registry-auth", false, "give the services' nodes your logins for the registries")
+	flags.StringVar(&f.resolve, "resolve-image", resolves[0],
+		"when to ask the registry for an image's digest: "+strings.Join(resolves, ", "))
+	a.mustCompleteFlag(cmd, "resolve-image", completeValues(resolves...))
+	return cmd
+}
+
+func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error {
+	doc, err := a.loadStack(f.stackFiles, false)
+	if err != nil {
+		return err
+	}
+	s, err := doc.Stack(name)
+	if err := a.tellProblems(doc.Warnings(), err); err != nil {
+		return err
+	}
+	board, client := a.newBoard(f.quiet), a.ops()
+	if f.withAuth {
+		client.Logins = ops.DockerLogins(board.note)
+	}
+	plan, err := stack.NewPlan(ctx, client, s, stack.Options{
+		Prune: f.prune, Resolve: stack.Resolve(f.resolve),
+		NeedsIPv6: func(n swarmnet.NetworkSpec) bool { return a.needsIPv6(ctx, n) },
+	})
+	if err := a.tellProblems(plan.Warnings, err); err != nil {
+		return err
+	}
+	if left := plan.Left(); len(left) > 0 {
+		a.note("the files no longer have " + strings.Join(left, ", ") + ": --prune removes such services")
+	}
+	if f.dryRun {
+		return a.printChanges(plan.Changes(), f.format == "json")
+	}
+	err = plan.Deploy(ctx, stack.Progress{
+		Detach: f.detach, Verify: f.verify, Live: board.live,
+		Begin: board.begin, Show: board.show, End: board.end, Note: board.note,
+	})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return exitError{errors.New("interrupted: what is stored goes on, and the next deploy does the rest"), 130}
+	case err != nil:
+		return a.oneOnEachLine(strings.Split(explain(err), "\n"), "stack "+name+" is only partly deployed")
+	case board.changes == 0:
+		board.line("stack " + name + " is unchanged")
+	case !f.detach:
+		board.line("stack " + name + " is deployed")
+	}
+	return nil
+}
+
+func (a *app) printChanges(changes []stack.Change, asJSON bool) error {
+	for _, c := range changes {
+		if asJSON {
+			if err := json.NewEncoder(a.stdout).Encode(c); err != nil {
+				return err
+			}
+			continue
+		}
+		fmt.Fprintln(a.stdout, c.Action, c.Kind, printable(c.Name))
+		for _, f := range c.Fields {
+			change := cmp.Or(f.New, "(default)")
+			if c.Action == stack.Update {
+				change = cmp.Or(f.Old, "(default)") + " -> " + change
+			}
+			fmt.Fprintf(a.stdout, "    %s\n", printable(f.Field+": "+change))
+		}
+	}
+	if len(changes) == 0 && !asJSON {
+		fmt.Fprintln(a.stdout, "nothing would change")
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package stack
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/secrecy"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// Action is what a deploy does to an object.
+type Action string
+
+const (
+	Creation Action = "create"
+	Update   Action = "update"
+	Removal  Action = "remove"
+)
+
+const kindService, kindNetwork = "service", "network"
+
+// Change is the change of one object.
+type Change struct {
+	Action     Action
+	Kind, Name string
+	Fields     []Field `json:",omitempty"`
+}
+
+// Field is a setting that changes, named as in the output of inspect. An empty value is none, or the zero value. A
+// secret one is swarmnet.Hidden.
+type Field struct{ Field, Old, New string }
+
+// differences returns the fields in which a service changes, or in which a new one differs from the defaults.
+func (p *Plan) differences(s *service) []Field {
+	was := swarmnet.DefaultServiceSpec()
+	if was.Name = s.Spec.Name; s.old != nil {
+		was = s.old.Spec
+	}
+	was, next := p.forShow(was), p.forShow(s.Spec)
+	fields, shownOld, shownNew := differences(flatten(was), flatten(next)), hidden(was), hidden(next)
+	for i, f := range fields {
+		if shownOld[f.Field] != f.Old {
+			fields[i].Old = swarmnet.Hidden
+		}
+		if shownNew[f.Field] != f.New {
+			fields[i].New = swarmnet.Hidden
+		}
+	}
+	if len(fields) == 0 {
+		return []Field{{"the order of a list", "old", "new"}}
+	}
+	return fields
+}
+
+// forShow returns a spec with the names of networks, and with short ids of versions.
+func (p *Plan) forShow(s swarmnet.ServiceSpec) swarmnet.ServiceSpec {
+	s.Networks, s.Task.Secrets = slices.Clone(s.Networks), slices.Clone(s.Task.Secrets)
+	for i, a := range s.Networks {
+		for _, n := range p.cluster.networks {
+			if n.ID == a.Network {
+				s.Networks[i].Network = swarmnet.NetworkID(n.Spec.Name)
+			}
+		}
+	}
+	for i, ref := range s.Task.Secrets {
+		s.Task.Secrets[i].Version = swarmnet.SecretID(cmp.Or(swarmnet.ShortID(ref.Version), "new"))
+	}
+	return s
+}
+
+// hidden returns the fields of a spec as the read-only role sees them.
+func hidden(s swarmnet.ServiceSpec) map[string]string {
+	m := wire.ServiceSpecToProto(s)
+	secrecy.Hide(m)
+	s, _ = wire.ServiceSpecFromProto(m) // after an error, more is hidden
+	return flatten(s)
+}
+
+func differences(was, next map[string]string) (out []Field) {
+	all := maps.Clone(was)
+	maps.Copy(all, next)
+	for name := range all {
+		if was[name] != next[name] {
+			out = append(out, Field{name, was[name], next[name]})
+		}
+	}
+	ordered.SortBy(out, func(f Field) string { return ordered.NaturalKey(f.Field) })
+	return out
+}
+
+// flatten returns the texts of a value's fields by their paths. It leaves out zero values.
+func flatten(v any) map[string]string {
+	out := map[string]string{}
+	addFields(out, "", reflect.ValueOf(v))
+	return out
+}
+
+func addFields(out map[string]string, path string, v reflect.Value) {
+	texts, isTexts := v.Interface().([]string)
+	switch {
+	case v.IsZero() || isTexts && len(texts) == 0:
+	case path == "Task.Env":
+		for _, e := range texts {
+			name, value, _ := strings.Cut(e, "=")
+			out[path+"["+name+"]"] = strconv.Quote(value)
+		}
+	case isTexts:
+		out[path] = fmt.Sprintf("%q", texts)
+	case v.Kind() == reflect.Pointer && v.Elem().Kind() == reflect.Struct:
+		addFields(out, path, v.Elem())
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			addFields(out, path+"["+itemName(v.Index(i).Interface(), i)+"]", v.Index(i))
+		}
+	case v.Kind() == reflect.Map:
+		for k, item := range v.Seq2() {
+			out[fmt.Sprintf("%s[%s]", path, k)] = strconv.Quote(fmt.Sprint(item))
+		}
+	case v.Kind() == reflect.Struct && v.Type().Field(0).IsExported():
+		for f, item := range v.Fields() {
+			addFields(out, strings.TrimPrefix(path+"."+f.Name, "."), item)
+		}
+	case strings.HasSuffix(path, ".Mode") && v.Type() == reflect.TypeFor[uint32]():
+		out[path] = fmt.Sprintf("%#o", v.Uint())
+	default:
+		out[path] = fmt.Sprint(reflect.Indirect(v).Interface())
+	}
+}
+
+// itemName returns a name for an item of a list. Unlike its index, that stays the same if an item is put before it.
+func itemName(item any, index int) string {
+	switch v := item.(type) {
+	case swarmnet.Mount:
+		return v.Target
+	case swarmnet.SecretRef:
+		return v.Target + v.Env
+	case swarmnet.NetworkAttachment:
+		return string(v.Network)
+	}
+	return strconv.Itoa(index)
+}

@@ -1,0 +1,87 @@
+package stack
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/ops"
+)
+
+// Resolve says when a deploy asks a registry for the digest of an image.
+type Resolve string
+
+const (
+	ResolveAlways  Resolve = "always"
+	ResolveChanged Resolve = "changed" // if the service is new, or has another tag
+	ResolveNever   Resolve = "never"
+)
+
+// lookup is one question to a registry.
+type lookup struct {
+	task    swarmnet.TaskSpec
+	before  string
+	users   []*service
+	warning string
+	err     error
+}
+
+// pinImages adds digests and platforms to the specs. A service whose image is not looked up keeps those that it has.
+func (p *Plan) pinImages(ctx context.Context) {
+	lookups := map[[3]string]*lookup{}
+	for _, s := range p.services {
+		c := *s.Spec.Task.Container
+		s.Spec.Task.Container = &c
+		var was swarmnet.TaskSpec
+		if s.old != nil {
+			was = s.old.Spec.Task
+		}
+		if same := sameImage(c.Image, was.Image()); same && p.options.Resolve != ResolveAlways {
+			s.takeImage(was)
+			continue
+		}
+		if p.options.Resolve == ResolveNever {
+			continue
+		}
+		key := [3]string{c.Image, c.Pull.String(), was.Image()}
+		if lookups[key] == nil {
+			lookups[key] = &lookup{before: was.Image(), task: swarmnet.TaskSpec{
+				Container: &swarmnet.Container{Image: c.Image, Pull: c.Pull},
+				Placement: swarmnet.Placement{Platforms: was.Placement.Platforms},
+			}}
+		}
+		lookups[key].users = append(lookups[key].users, s)
+	}
+	all := slices.SortedFunc(maps.Values(lookups), func(a, b *lookup) int { return a.users[0].Line - b.users[0].Line })
+	_ = forAll(all, func(l *lookup) error { // each has its own error
+		var login swarmnet.Login
+		if login, l.err = p.client.Login(ctx, l.task.Container); l.err == nil {
+			l.warning, l.err = p.client.PinTask(executor.WithLogin(ctx, login), &l.task, l.before)
+		}
+		return nil
+	})
+	for _, l := range all {
+		at := l.users[0].At("image")
+		if l.warning != "" {
+			p.warn(at, "%s", l.warning)
+		}
+		if l.err != nil {
+			p.refuse(at, "%s (--resolve-image never leaves it to the nodes)", ops.Message(l.err))
+		}
+		for _, s := range l.users {
+			s.takeImage(l.task)
+		}
+	}
+}
+
+func (s *service) takeImage(from swarmnet.TaskSpec) {
+	s.Spec.Task.Container.Image, s.Spec.Task.Placement.Platforms = from.Image(), from.Placement.Platforms
+}
+
+// sameImage reports whether a service has the image that the files name, perhaps with a digest added.
+func sameImage(named, has string) bool {
+	ref, err := swarmnet.ParseImage(has)
+	return err == nil && (named == ref.String() || named == ref.Short())
+}

@@ -1,0 +1,292 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/compose"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const notOurs = "%s %s exists, and is not this stack's: declare it external, or rename it"
+
+// Options are the settings of a deploy.
+type Options struct {
+	// Prune removes the objects of the stack that the files no longer have.
+	Prune   bool
+	Resolve Resolve
+	// NeedsIPv6 decides for a new network of which the files do not say it. It may be nil.
+	NeedsIPv6 func(swarmnet.NetworkSpec) bool
+}
+
+// Plan has the differences between a stack's files and the cluster.
+type Plan struct {
+	// Warnings are also set if the stack is refused.
+	Warnings []compose.Problem
+
+	client   ops.Client
+	stack    compose.Stack
+	options  Options
+	cluster  objects
+	refusals compose.Problems
+
+	networks []swarmnet.NetworkSpec // to create
+	secrets  []secret               // to store
+	services []*service             // all of the files
+	surplus  objects                // to remove
+
+	networkIDs map[swarmnet.NetworkID]swarmnet.NetworkID // by name, of those that exist
+	versions   map[secretName]swarmnet.SecretID          // the newest; empty if the deploy makes it
+}
+
+type secretName struct {
+	kind swarmnet.SecretKind
+	name string
+}
+
+// secret is a secret or a config that a deploy stores.
+type secret struct {
+	Change
+	put ops.SecretPut
+}
+
+// NewPlan compares a stack with the cluster and checks it whole. It changes nothing. If the stack is refused, the error
+// is of type compose.Problems. The plan is never nil.
+func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *Plan, err error) {
+	p = &Plan{
+		client: c, stack: s, options: o,
+		networkIDs: map[swarmnet.NetworkID]swarmnet.NetworkID{}, versions: map[secretName]swarmnet.SecretID{},
+	}
+	if p.cluster, err = read(ctx, c); err != nil {
+		return p, err
+	}
+	if err := checkLevel(ctx, c); err != nil {
+		return p, err
+	}
+	p.findSurplus()
+	p.planNetworks()
+	if err := p.planSecrets(ctx); err != nil {
+		return p, err
+	}
+	p.planServices(ctx)
+	return p, cmp.Or(ctx.Err(), p.refusals.Err())
+}
+
+// checkLevel refuses a cluster that could store only parts of most stacks.
+func checkLevel(ctx context.Context, c ops.Client) error {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	cluster, err := pb.NewControlClient(conn).GetCluster(ctx, &pb.GetClusterRequest{})
+	if has := max(1, cluster.GetFeatureLevel()); err == nil && has < swarmnet.SecretLevel {
+		return fmt.Errorf("stacks need feature level %d, and the cluster has %d: upgrade all managers first",
+			swarmnet.SecretLevel, has)
+	}
+	return err
+}
+
+func (p *Plan) warn(at compose.Place, format string, args ...any) {
+	p.Warnings = append(p.Warnings, at.Problem(format, args...))
+}
+
+func (p *Plan) refuse(at compose.Place, format string, args ...any) {
+	p.refusals = append(p.refusals, at.Problem(format, args...))
+}
+
+// Changes returns what a deploy would change.
+func (p *Plan) Changes() (out []Change) {
+	for _, n := range p.networks {
+		out = append(out, Change{Action: Creation, Kind: kindNetwork, Name: n.Name})
+	}
+	for _, s := range p.secrets {
+		out = append(out, s.Change)
+	}
+	for _, s := range p.services {
+		if c := s.change(); c.Action != "" {
+			c.Fields = p.differences(s)
+			out = append(out, c)
+		}
+	}
+	return append(out, p.surplus.removals()...)
+}
+
+// Left returns the names of the stack's services that the files lack, and that a deploy leaves as they are.
+func (p *Plan) Left() (names []string) {
+	for _, s := range p.unnamed().services {
+		if !p.options.Prune {
+			names = append(names, s.Spec.Name)
+		}
+	}
+	return names
+}
+
+func (p *Plan) findSurplus() {
+	if p.options.Prune {
+		p.surplus = p.unnamed()
+	}
+}
+
+// unnamed returns the objects of the stack that the files do not name.
+func (p *Plan) unnamed() objects {
+	named := map[[2]string]bool{}
+	for _, name := range p.stack.Inactive {
+		named[[2]string{kindService, name}] = true
+	}
+	for _, s := range p.stack.Services {
+		named[[2]string{kindService, s.Spec.Name}] = true
+	}
+	for _, n := range p.stack.Networks {
+		named[[2]string{kindNetwork, n.Spec.Name}] = true
+	}
+	for _, s := range p.stack.Secrets {
+		named[[2]string{s.Kind.String(), s.Name}] = true
+	}
+	own := p.cluster.of(p.stack.Name)
+	return objects{
+		only(own.services, func(s ops.Service) bool { return !named[[2]string{kindService, s.Spec.Name}] }),
+		only(own.networks, func(n ops.Network) bool { return !named[[2]string{kindNetwork, n.Spec.Name}] }),
+		only(own.secrets, func(s swarmnet.Secret) bool { return !named[[2]string{s.Kind.String(), s.Name}] }),
+	}
+}
+
+func (p *Plan) planNetworks() {
+	known := map[string]ops.Network{}
+	for _, n := range p.cluster.networks {
+		if other, ok := known[strings.ToLower(n.Spec.Name)]; !ok || other.Local {
+			known[strings.ToLower(n.Spec.Name)] = n
+		}
+	}
+	for _, n := range p.stack.Networks {
+		name := n.Spec.Name
+		has, exists := known[strings.ToLower(name)]
+		switch {
+		case n.External && has.Spec.Name != name:
+			p.refuse(n.Place, "the external network %s does not exist: "+
+				"`swarmnet network create -d overlay %[1]s` makes it", name)
+		case !exists:
+			p.planNetwork(n)
+			continue
+		case n.External && has.ForServices() != nil:
+			p.refuse(n.Place, "%v", has.ForServices())
+		case has.Spec.Ingress:
+			p.refuse(n.Place, "%s is the ingress network: a service joins it by publishing ports", name)
+		case n.External:
+		case has.Local || has.Spec.Name != name || Of(has.Spec.Labels) != p.stack.Name:
+			p.refuse(n.Place, notOurs, kindNetwork, has.Spec.Name)
+		default:
+			if settings := otherSettings(n, has.Spec); len(settings) > 0 {
+				p.warn(n.Place, "network %s stays as it is, and so differs in %s: another name makes a new one",
+					name, strings.Join(settings, ", "))
+			}
+		}
+		p.networkIDs[swarmnet.NetworkID(name)] = has.ID
+	}
+}
+
+func (p *Plan) planNetwork(n compose.Network) {
+	if !n.SaysIPv6 && p.options.NeedsIPv6 != nil {
+		n.Spec.IPv6 = p.options.NeedsIPv6(n.Spec)
+	}
+	for _, wanted := range n.Spec.IPAM {
+		for _, other := range p.cluster.networks {
+			overlaps := func(s swarmnet.Subnet) bool { return s.Prefix.Overlaps(wanted.Subnet) }
+			if !other.Local && slices.ContainsFunc(other.Subnets, overlaps) {
+				p.refuse(n.Place, "subnet %s overlaps network %s: choose another", wanted.Subnet, other.Spec.Name)
+			}
+		}
+		for _, other := range p.networks {
+			overlaps := func(c swarmnet.IPAMConfig) bool { return c.Subnet.Overlaps(wanted.Subnet) }
+			if slices.ContainsFunc(other.IPAM, overlaps) {
+				p.refuse(n.Place, "subnet %s overlaps network %s: choose another", wanted.Subnet, other.Name)
+			}
+		}
+	}
+	p.networks = append(p.networks, n.Spec)
+}
+
+// otherSettings returns the fields in which a network differs from its files.
+func otherSettings(n compose.Network, has swarmnet.NetworkSpec) (fields []string) {
+	if !n.SaysIPv6 {
+		n.Spec.IPv6 = has.IPv6
+	}
+	for _, f := range differences(flatten(has), flatten(n.Spec)) {
+		fields = append(fields, f.Field)
+	}
+	return fields
+}
+
+func (p *Plan) planSecrets(ctx context.Context) error {
+	known := map[secretName]swarmnet.Secret{}
+	for _, s := range p.cluster.secrets {
+		known[secretName{s.Kind, s.Name}] = s
+	}
+	for _, s := range p.stack.Secrets {
+		has, exists := known[secretName{s.Kind, s.Name}]
+		p.versions[secretName{s.Kind, s.Name}] = has.Newest().ID
+		switch {
+		case s.External && !exists:
+			p.refuse(s.Place, "the external %s %s does not exist: `swarmnet %[1]s create %[2]s FILE` makes it",
+				s.Kind, s.Name)
+		case s.External:
+		case exists && Of(has.Labels) != p.stack.Name:
+			p.refuse(s.Place, notOurs, s.Kind, s.Name)
+		default:
+			if err := p.planSecret(ctx, s, has); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// planSecret lets the managers check a content and compare it, because nobody can read a secret back.
+func (p *Plan) planSecret(ctx context.Context, s compose.Secret, has swarmnet.Secret) error {
+	data, warning, err := s.Content(s.Kind.MaxSize())
+	if warning != "" {
+		p.warn(s.Place, "%s", warning)
+	}
+	if err == nil {
+		err = swarmnet.Secret{Kind: s.Kind, Name: s.Name, Versions: []swarmnet.SecretVersion{{Data: data}}}.Validate()
+	}
+	if err != nil {
+		p.refuse(s.Place, "%v", err)
+		return nil
+	}
+	// The stack's services get the new version together with their other changes, so that each rolls out once.
+	put := ops.SecretPut{
+		Kind: s.Kind, Name: s.Name, Labels: s.Labels, Data: data, Templated: s.Templated,
+		ExceptLabels: []string{compose.LabelStack + "=" + p.stack.Name}, DryRun: true,
+	}
+	stored, err := p.client.PutSecret(ctx, put)
+	if code := status.Code(err); code == codes.InvalidArgument || code == codes.FailedPrecondition {
+		p.refuse(s.Place, "%s", ops.Message(err))
+		return nil
+	}
+	change := Change{Action: Update, Kind: s.Kind.String(), Name: s.Name}
+	type labelled struct{ Labels map[string]string }
+	change.Fields = differences(flatten(labelled{has.Labels}), flatten(labelled{s.Labels}))
+	switch {
+	case err != nil:
+		return err
+	case stored.Created:
+		change.Action, change.Fields = Creation, nil
+	case stored.NewVersion:
+		change.Fields = append(change.Fields, Field{"Content", swarmnet.Hidden, swarmnet.Hidden})
+		p.versions[secretName{s.Kind, s.Name}] = ""
+	case maps.Equal(has.Labels, s.Labels):
+		return nil
+	}
+	put.DryRun = false
+	p.secrets = append(p.secrets, secret{change, put})
+	return nil
+}

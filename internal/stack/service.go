@@ -1,0 +1,195 @@
+package stack
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/compose"
+	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// service is a service of the files. Its Spec is as the managers will store it, apart from objects that are new.
+type service struct {
+	compose.Service
+	old   *ops.Service // nil if it is new
+	needs []need
+}
+
+// need is a service that must be stored before another, and perhaps have converged.
+type need struct {
+	compose.Need
+	on   *service
+	port bool // it only has to give up a published port
+}
+
+func (s *service) change() Change {
+	c := Change{Kind: kindService, Name: s.Spec.Name}
+	switch {
+	case s.old == nil:
+		c.Action = Creation
+	case !proto.Equal(wire.ServiceSpecToProto(s.old.Spec), wire.ServiceSpecToProto(s.Spec)):
+		c.Action = Update
+	}
+	return c
+}
+
+func (p *Plan) planServices(ctx context.Context) {
+	known, planned := map[string]*ops.Service{}, map[string]*service{}
+	for i, s := range p.cluster.services {
+		known[strings.ToLower(s.Spec.Name)] = &p.cluster.services[i]
+	}
+	for _, from := range p.stack.Services {
+		name := strings.ToLower(from.Spec.Name)
+		s := &service{Service: from, old: known[name]}
+		if other := planned[name]; other != nil {
+			p.refuse(s.Place, "its name differs from %s only in case, which DNS ignores", other.Spec.Name)
+		}
+		planned[name], p.services = s, append(p.services, s)
+		p.checkService(s)
+	}
+	for _, s := range p.services {
+		for _, n := range s.Needs {
+			s.needs = append(s.needs, need{Need: n, on: planned[strings.ToLower(n.Service)]})
+		}
+	}
+	p.checkPorts(planned)
+	if len(p.refusals) > 0 { // registries may be slow
+		return
+	}
+	p.pinImages(ctx)
+	for _, s := range p.services {
+		p.complete(s)
+	}
+}
+
+func (p *Plan) checkService(s *service) {
+	if size := proto.Size(wire.ServiceSpecToProto(s.Spec)); size > limits.MaxServiceSpec {
+		p.refuse(s.Place, "its settings have %d KiB, and may have %d: keep large ones in a config",
+			size>>10, limits.MaxServiceSpec>>10)
+	}
+	startsFirst := s.Spec.Update.Order == swarmnet.StartFirst && !s.Spec.KeepAddresses
+	if volumes := s.Spec.Task.WritableVolumes(); startsFirst && len(volumes) > 0 {
+		p.warn(s.At("deploy", "update_config", "order"), "two tasks will write to volume %s at once", volumes[0])
+	}
+	switch {
+	case s.old == nil:
+	case s.old.Spec.Name != s.Spec.Name || Of(s.old.Spec.Labels) != p.stack.Name:
+		p.refuse(s.Place, "service %s exists, and is not this stack's: remove it, or rename one", s.old.Spec.Name)
+	case s.old.Spec.Mode != s.Spec.Mode:
+		p.refuse(s.At("deploy", "mode"), "a service cannot change from %s to %s: run `swarmnet service rm %s` first",
+			s.old.Spec.Mode, s.Spec.Mode, s.Spec.Name)
+	case s.old.Spec.HasPolicy() && !s.Spec.HasPolicy():
+		p.warn(s.Place, "the service loses its policy, and will accept all clients: x-swarmnet.allow-from keeps one")
+	}
+}
+
+// complete adds to a spec what the managers would: the ids of networks, and the versions of secrets.
+func (p *Plan) complete(s *service) {
+	t := &s.Spec.Task
+	s.Spec.Networks, t.Secrets = slices.Clone(s.Spec.Networks), slices.Clone(t.Secrets)
+	for i, a := range s.Spec.Networks {
+		if id, ok := p.networkIDs[a.Network]; ok {
+			s.Spec.Networks[i].Network = id
+		}
+	}
+	for i, ref := range t.Secrets {
+		t.Secrets[i].Version = p.versions[secretName{ref.Kind, ref.Name}]
+	}
+	if s.old == nil {
+		return
+	}
+	was := s.old.Spec.Task
+	if t.ForceUpdate = was.ForceUpdate; !s.Spec.Mode.IsJob() || len(t.Secrets) != len(was.Secrets) {
+		return
+	}
+	// The managers do not run a job again for new contents alone. That is right for a password, but a config may be
+	// the work itself.
+	same, newConfig := *t, false
+	same.Secrets = slices.Clone(t.Secrets)
+	for i, ref := range t.Secrets {
+		same.Secrets[i].Version = was.Secrets[i].Version
+		newConfig = newConfig || ref.Kind == swarmnet.KindConfig && ref.Version != was.Secrets[i].Version
+	}
+	switch {
+	case !proto.Equal(wire.TaskSpecToProto(same), wire.TaskSpecToProto(was)):
+	case newConfig:
+		t.ForceUpdate++
+	case reflect.DeepEqual(s.Spec.Networks, s.old.Spec.Networks):
+		*t = same
+	}
+}
+
+// checkPorts refuses ports that another service keeps. If that gives the port up in this deploy, it is stored first.
+func (p *Plan) checkPorts(planned map[string]*service) {
+	type holder struct {
+		name  string
+		host  bool
+		until *service // nil if it keeps the port
+	}
+	number := func(p swarmnet.PortSpec) swarmnet.PortSpec {
+		return swarmnet.PortSpec{Protocol: p.Protocol, Published: p.Published}
+	}
+	holders := map[swarmnet.PortSpec][]holder{}
+	for _, s := range p.cluster.services {
+		if slices.ContainsFunc(p.surplus.services, func(gone ops.Service) bool { return gone.ID == s.ID }) {
+			continue
+		}
+		for _, port := range slices.Concat(s.Spec.Ports, s.Ports) {
+			h := holder{s.Spec.Name, port.Mode == swarmnet.PublishHost, planned[strings.ToLower(s.Spec.Name)]}
+			if h.until != nil && slices.ContainsFunc(h.until.Spec.Ports, func(q swarmnet.PortSpec) bool {
+				return q.Published == 0 && q.Target == port.Target && port.Published >= swarmnet.FirstDynamicPort
+			}) {
+				h.until = nil
+			}
+			holders[number(port)] = append(holders[number(port)], h)
+		}
+	}
+	for _, s := range p.services {
+		for _, port := range s.Spec.Ports {
+			h := holder{s.Spec.Name, port.Mode == swarmnet.PublishHost, nil}
+			holders[number(port)] = append(holders[number(port)], h)
+		}
+	}
+	ingress := slices.ContainsFunc(p.cluster.networks, func(n ops.Network) bool { return n.Spec.Ingress })
+	for _, s := range p.services {
+		for _, port := range s.Spec.Ports {
+			others := only(holders[number(port)], func(h holder) bool {
+				return port.Published != 0 && h.name != s.Spec.Name && !(h.host && port.Mode == swarmnet.PublishHost)
+			})
+			why := ""
+			for _, h := range others {
+				switch {
+				case h.until == nil:
+					why = "is in use by service " + h.name + ": choose another"
+				case h.until.follows(s, map[*service]bool{}):
+					why = "comes from service " + h.name + ", which waits for this one: free it by an earlier deploy"
+				default:
+					s.needs = append(s.needs, need{Need: compose.Need{Service: h.name}, on: h.until, port: true})
+				}
+			}
+			if !ingress && port.Mode == swarmnet.PublishIngress {
+				why = "needs an ingress network, and the cluster has none: make one, or publish in host mode"
+			}
+			if why != "" {
+				p.refuse(s.At("ports"), "port %d/%s %s", port.Published, port.Protocol, why)
+				break
+			}
+		}
+	}
+}
+
+// follows reports whether s is stored after another service.
+func (s *service) follows(other *service, seen map[*service]bool) bool {
+	if s == other || seen[s] {
+		return s == other
+	}
+	seen[s] = true
+	return slices.ContainsFunc(s.needs, func(n need) bool { return n.on.follows(other, seen) })
+}

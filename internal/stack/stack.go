@@ -1,0 +1,194 @@
+// Package stack deploys and removes stacks. A stack is the objects that have its name in a label, so the cluster keeps
+// nothing else about it, and a deploy that was interrupted is finished by the next. The package prints nothing.
+package stack
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/compose"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+const (
+	// atOnce is the number of objects that are changed, or of images that are resolved, at the same time.
+	atOnce = 16
+	// pollPeriod is the interval between two readings of tasks that are to end.
+	pollPeriod = 200 * time.Millisecond
+	// stopPatience is how long tasks may need beyond their grace period, until a removal goes on without them.
+	stopPatience = 30 * time.Second
+)
+
+// CheckName returns an error if a stack cannot have a name.
+func CheckName(name string) error {
+	// The name begins those of the stack's services, which are host names.
+	const alnum = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	if strings.IndexAny(name, alnum) != 0 || strings.Trim(name, alnum+"-_") != "" {
+		return fmt.Errorf("%q is not the name of a stack: a letter or digit is wanted, then also - and _", name)
+	}
+	return nil
+}
+
+// Of returns the name of the stack to which an object with these labels belongs, or "".
+func Of(labels map[string]string) string { return labels[compose.LabelStack] }
+
+// objects are those of a cluster, or some of them.
+type objects struct {
+	services []ops.Service
+	networks []ops.Network
+	secrets  []swarmnet.Secret // with the configs
+}
+
+func read(ctx context.Context, c ops.Client) (all objects, err error) {
+	if all.services, err = c.Services(ctx); err != nil {
+		return all, err
+	}
+	set, err := c.Networks(ctx)
+	if err := cmp.Or(err, set.ClusterErr); err != nil {
+		return all, err
+	}
+	all.networks = set.All
+	for _, kind := range []swarmnet.SecretKind{swarmnet.KindSecret, swarmnet.KindConfig} {
+		list, err := c.Secrets(ctx, kind)
+		if err != nil {
+			return all, err
+		}
+		all.secrets = append(all.secrets, list...)
+	}
+	return all, nil
+}
+
+// of returns the objects of a stack. A node's own networks are none, even if Docker's label is on them.
+func (o objects) of(name string) objects {
+	return objects{
+		only(o.services, func(s ops.Service) bool { return Of(s.Spec.Labels) == name }),
+		only(o.networks, func(n ops.Network) bool { return Of(n.Spec.Labels) == name && !n.Local }),
+		only(o.secrets, func(s swarmnet.Secret) bool { return Of(s.Labels) == name }),
+	}
+}
+
+func only[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !keep(v) })
+}
+
+// forAll calls do for the items, some at the same time, and joins the errors.
+func forAll[T any](items []T, do func(T) error) error {
+	var g errgroup.Group
+	g.SetLimit(atOnce)
+	errs := make([]error, len(items))
+	for i, item := range items {
+		g.Go(func() error {
+			errs[i] = do(item)
+			return nil
+		})
+	}
+	return errors.Join(append(errs, g.Wait())...)
+}
+
+// explained returns an error with the text of a gRPC status, which would be lost among joined errors.
+func explained(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("cannot %s: %s", what, ops.Message(err))
+}
+
+// Remove removes the services, networks, secrets and configs of a stack, and reports whether there were any. Volumes
+// stay. If wait is set, it returns when the tasks have stopped. Several goroutines call begin, with each change.
+func Remove(ctx context.Context, c ops.Client, name string, wait bool, begin func(Change)) (bool, error) {
+	all, err := read(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	own := all.of(name)
+	err = own.removeServices(ctx, c, begin)
+	if err == nil && wait {
+		err = own.awaitStopped(ctx, c)
+	}
+	if err == nil {
+		err = own.removeRest(ctx, c, true, begin, func(err error) error { return err })
+	}
+	return len(own.removals()) > 0, err
+}
+
+// removals returns the changes that remove the objects.
+func (o objects) removals() (out []Change) {
+	for _, s := range o.services {
+		out = append(out, Change{Action: Removal, Kind: kindService, Name: s.Spec.Name})
+	}
+	for _, s := range o.secrets {
+		out = append(out, Change{Action: Removal, Kind: s.Kind.String(), Name: s.Name})
+	}
+	for _, n := range o.networks {
+		out = append(out, Change{Action: Removal, Kind: kindNetwork, Name: n.Spec.Name})
+	}
+	return out
+}
+
+func (o objects) removeServices(ctx context.Context, c ops.Client, begin func(Change)) error {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	return forAll(o.services, func(s ops.Service) error {
+		begin(Change{Action: Removal, Kind: kindService, Name: s.Spec.Name})
+		_, err := pb.NewControlClient(conn).RemoveService(ctx, &pb.ObjectRef{Ref: string(s.ID)})
+		return explained("remove service "+s.Spec.Name, unlessGone(err))
+	})
+}
+
+func unlessGone(err error) error {
+	if ops.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// awaitStopped waits until the tasks of removed services have ended, but not for ever, because their node may be down.
+func (o objects) awaitStopped(ctx context.Context, c ops.Client) error {
+	began := time.Now()
+	for _, s := range o.services {
+		for time.Since(began) < s.Spec.Task.StopGracePeriod+stopPatience {
+			tasks, err := c.Tasks(ctx, ops.TaskSource{Service: string(s.ID)})
+			if err := unlessGone(err); err != nil {
+				return err
+			}
+			if !slices.ContainsFunc(tasks, func(t swarmnet.Task) bool { return !t.Status.State.Terminal() }) {
+				break
+			}
+			time.Sleep(pollPeriod)
+		}
+	}
+	return nil
+}
+
+// removeRest removes the secrets, configs and networks. If force is set, a previous spec does not hold a secret back.
+// inUse decides about the error for an object that is still in use.
+func (o objects) removeRest(ctx context.Context, c ops.Client, force bool, begin func(Change),
+	inUse func(error) error) error {
+	remove := func(kind, name string, do func() error) error {
+		begin(Change{Action: Removal, Kind: kind, Name: name})
+		err := unlessGone(do())
+		if wire.ErrorInfoOf(err).Reason == wire.ReasonInUse {
+			return inUse(errors.New(ops.Message(err)))
+		}
+		return explained("remove "+kind+" "+name, err)
+	}
+	return errors.Join(
+		forAll(o.secrets, func(s swarmnet.Secret) error {
+			return remove(s.Kind.String(), s.Name, func() error { return c.RemoveSecret(ctx, s.Kind, s.Name, force) })
+		}),
+		forAll(o.networks, func(n ops.Network) error {
+			return remove(kindNetwork, n.Spec.Name, func() error { return c.RemoveNetwork(ctx, n) })
+		}))
+}
