@@ -43,7 +43,9 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		r.login = given.Login
 		r.endFetch() // the next one has the new login
 	}
+	var contents [][]byte
 	if in.NoSecrets = given.Missing; !in.NoSecrets {
+		contents, in.SecretsErr = given.Contents(want.Task, node)
 		in.Image = r.image(executor.WithLogin(ctx, given.Login), want, in.Workload)
 	}
 	in.NotListening = r.notListening(want, in.Workload)
@@ -76,11 +78,6 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	r.check(ctx, want, in.Workload, out)
 	switch out.Action {
 	case task.Start:
-		contents, err := given.Contents(want.Task, node)
-		if err != nil {
-			r.starts, r.startErr = r.starts+1, err
-			return true, err
-		}
 		return true, r.start(ctx, want, env, contents)
 	case task.Stop:
 		return false, r.stop(want)

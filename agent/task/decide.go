@@ -60,6 +60,8 @@ type Input struct {
 	Image          Image
 	// NoSecrets means that the task needs secrets or a login that no manager has sent since the daemon's start.
 	NoSecrets bool
+	// SecretsErr is the reason why a template of its secrets or configs fails.
+	SecretsErr error
 	// Starts is the number of failed attempts to start the workload, and StartErr the last error.
 	Starts   int
 	StartErr error
@@ -170,6 +172,8 @@ func decideAbsent(in Input) Output {
 		return released(swarmnet.TaskRejected, "cannot be started", in.StartErr.Error())
 	case !in.Network && in.NetworkErr != nil && (in.NetworkRefused || in.NetworkFor >= RejectAfter):
 		return released(swarmnet.TaskRejected, "its sandbox cannot be made", in.NetworkErr.Error())
+	case in.SecretsErr != nil:
+		return released(swarmnet.TaskRejected, "cannot be started", in.SecretsErr.Error())
 	case in.NoSecrets:
 		preparing.Status.Message = NoSecrets
 		return preparing
