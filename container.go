@@ -245,6 +245,9 @@ func (r ImageRef) String() string { return r.Repository() + r.version() }
 // Full returns the form with the registry.
 func (r ImageRef) Full() string { return r.Registry + "/" + r.Path + r.version() }
 
+// Key returns the part of the name that chooses the image: its digest if it has one, and otherwise Full.
+func (r ImageRef) Key() string { return cmp.Or(r.Digest, r.Full()) }
+
 // Short is like String, but leaves out the digest if there is a tag.
 func (r ImageRef) Short() string {
 	if r.Tag != "" {

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -54,8 +55,13 @@ func probeOf(t desired.Task) executor.Probe {
 	return p
 }
 
-// checkUntil checks the task until ctx ends. Before the first success, the checks are frequent, so that the task
-// becomes ready as early as possible.
+// startWait returns the time until the next check of a task that has run for age without a success. It is short at
+// first, so that the task becomes ready early. It then grows, because each check of a container costs about 40 ms.
+func startWait(h swarmnet.HealthCheck, age time.Duration) time.Duration {
+	return cmp.Or(h.StartInterval, min(max(age/5, 100*time.Millisecond), 5*time.Second, h.Interval))
+}
+
+// checkUntil checks the task until ctx ends.
 func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, p executor.Probe, started time.Time) {
 	failures, wait := uint32(0), time.Duration(0)
 	healthy := false
@@ -78,7 +84,7 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, p execu
 			r.judge(health{verdict: task.Healthy})
 			continue
 		case !healthy && time.Since(started) < max(h.StartPeriod, h.Interval):
-			wait = min(h.Interval, 100*time.Millisecond)
+			wait = startWait(h, time.Since(started))
 			continue
 		}
 		if failures++; failures >= h.Retries {

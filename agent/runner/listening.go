@@ -26,20 +26,45 @@ func (r *runner) notListening(want desired.Task, w executor.Status) bool {
 	if want.Stack.Adoption != nil {
 		return r.containerStarts(want, w)
 	}
-	if want.Spec.Health != nil || len(want.Expected) == 0 || w.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
+	if want.Spec.Health != nil || w.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
 		return false
+	}
+	if len(want.Expected) == 0 {
+		return r.awaitsExposed(want, w)
 	}
 	age, limit := time.Since(w.StartedAt), listenTimeout
 	listens := func(p swarmnet.PortSpec) bool { return listensOnAll(w.PID, []swarmnet.PortSpec{p}) }
-	balanced := !want.Standalone() || want.Member != "" // otherwise no other task could take its connections
-	if age >= limit && want.Spec.Container != nil && balanced && !slices.ContainsFunc(want.Expected, listens) {
+	if age >= limit && want.Spec.Container != nil && balanced(want) && !slices.ContainsFunc(want.Expected, listens) {
 		limit = containerTimeout
 	}
 	if age >= limit || listensOnAll(w.PID, want.Expected) {
 		return false
 	}
-	time.AfterFunc(max(listenInterval, age/50), r.poke)
+	r.poll(max(listenInterval, age/50))
 	return true
+}
+
+// balanced reports whether other tasks can take the connections of a task.
+func balanced(t desired.Task) bool { return !t.Standalone() || t.Member != "" }
+
+// awaitsExposed is notListening for a task without published ports, such as one behind a proxy. One port of its image
+// is enough, because images expose all that they might use.
+func (r *runner) awaitsExposed(want desired.Task, w executor.Status) bool {
+	age := time.Since(w.StartedAt)
+	hasClients := slices.ContainsFunc(want.Sandbox.Interfaces, func(i desired.Interface) bool { return !i.VNI.Local() })
+	if w.Image == nil || len(w.Image.Exposed) == 0 || !balanced(want) || !hasClients ||
+		age >= containerTimeout || hostport.ServesAny(w.PID, w.Image.Exposed) {
+		return false
+	}
+	r.poll(max(listenInterval, age/50))
+	return true
+}
+
+// poll wakes the runner after a time, unless that is due already.
+func (r *runner) poll(after time.Duration) {
+	if !r.polls.Swap(true) {
+		time.AfterFunc(after, func() { r.polls.Store(false); r.poke() })
+	}
 }
 
 // containerStarts is notListening for an adopted sandbox. While the engine moves the interface, it has not told yet
@@ -52,9 +77,7 @@ func (r *runner) containerStarts(want desired.Task, w executor.Status) bool {
 	if ready || time.Since(w.StartedAt) >= containerTimeout {
 		return false
 	}
-	if !r.polls.Swap(true) {
-		time.AfterFunc(5*listenInterval, func() { r.polls.Store(false); r.poke() })
-	}
+	r.poll(5 * listenInterval)
 	return true
 }
 

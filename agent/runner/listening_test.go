@@ -4,8 +4,11 @@ import (
 	"net"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/hostport"
 )
 
@@ -33,5 +36,22 @@ func TestListensSeesSocketsOfAProcess(t *testing.T) {
 	}
 	if hostport.Bound(-1, swarmnet.TCP, tcp) {
 		t.Error("a process that is gone is given connections")
+	}
+}
+
+func TestTaskDoesNotWaitForEverForAnExposedPort(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0") // loopback does not count
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	image := &executor.ImageSettings{Exposed: []uint16{uint16(l.Addr().(*net.TCPAddr).Port)}}
+	want := desired.Task{Task: swarmnet.Task{Service: "s"}}
+	want.Sandbox.Interfaces = []desired.Interface{{VNI: 4097}}
+	for age, waits := range map[time.Duration]bool{-time.Hour: true, containerTimeout: false} {
+		w := executor.Status{Phase: executor.Running, PID: os.Getpid(), StartedAt: time.Now().Add(-age), Image: image}
+		if newRunner(New(Config{}), "t").notListening(want, w) != waits {
+			t.Errorf("after %v, it waits: %t", age, !waits)
+		}
 	}
 }

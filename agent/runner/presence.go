@@ -12,13 +12,32 @@ import (
 	"github.com/swarmnet/swarmnet/internal/boottime"
 )
 
+// volumes is implemented by an Images that also has volumes.
+type volumes interface {
+	// Mount prepares the volumes for a run of a task, without blocking. If the task must wait, changed will be called.
+	Mount(id swarmnet.TaskID, run uint64, mounts []swarmnet.Mount, changed func()) (waiting string, err error)
+}
+
 // decide is task.Decide for a node that may be shutting down or may have lost the managers.
 func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 	out := task.Decide(in)
 	if out.Action == task.Start {
-		if why := r.obstacle(want); why != "" {
+		why, err := r.obstacle(want), error(nil)
+		if v, ok := r.cfg.Images.(volumes); ok && why == "" && want.Spec.Container != nil {
+			why, err = v.Mount(r.id, r.sandboxRun, want.Spec.Mounts, r.poke)
+		}
+		if err != nil {
+			st := swarmnet.TaskStatus{State: swarmnet.TaskRejected, Message: "cannot be started", Err: err.Error()}
+			return task.Output{Status: st, Action: task.Release}
+		}
+		if why != "" {
 			return task.Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: why}, Sandbox: true}
 		}
+	}
+	if w := in.Workload; in.NotListening && len(want.Expected) == 0 && w.Image != nil &&
+		out.Status.State == swarmnet.TaskStarting && time.Since(w.StartedAt) > 3*listenTimeout {
+		out.Status.Message = fmt.Sprintf("waiting up to %s until it listens on a port of its image, such as %d",
+			containerTimeout, w.Image.Exposed[0])
 	}
 	if _, drains := r.shutdown(want); drains && in.Workload.Phase == executor.Running {
 		out.Row = gossip.EndpointDraining

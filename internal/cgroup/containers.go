@@ -3,6 +3,7 @@ package cgroup
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,15 @@ func Everywhere(path string) (g Group) {
 		}
 	}
 	return g
+}
+
+// CountsSwap reports whether the kernel can limit the swap of a group.
+func CountsSwap() bool { return countsSwap(mountPoint) }
+
+func countsSwap(root string) bool {
+	has := func(dir string) bool { return exists(dir, "memory.swap.max") }
+	// The true root of version 2 has no such file. Its children have it, as soon as any group uses the controller.
+	return exists(root, "memory/memory.memsw.limit_in_bytes") || has(root) || slices.ContainsFunc(children(root), has)
 }
 
 // RemoveEmpty removes the group unless it has processes or other groups.

@@ -11,18 +11,23 @@ import (
 	"github.com/containerd/containerd/api/services/tasks/v1"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
 // Container is one run of a container. Its output, its signals and the notice of its end work while containerd is away.
 type Container struct {
-	PID        int
-	StopSignal string // of the image
+	PID int
+	// These are of the image. Check has the task's changes, and is nil if there is none or it is turned off.
+	StopSignal string
+	Check      *swarmnet.HealthCheck
+	Exposed    []uint16 // TCP ports
 
 	engine     *Engine
 	id, cgroup string
 	settings   *specs.Process
+	groups     []string
 	main       *Process
 	handle     pidfd
 }

@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
+	"maps"
 	"path/filepath"
-	"slices"
 
 	"github.com/containerd/containerd/api/services/containers/v1"
 	"github.com/containerd/containerd/api/services/snapshots/v1"
@@ -29,6 +28,7 @@ const (
 type base struct {
 	Image, Snapshotter, Snapshot string
 	Config                       oci.ImageConfig
+	Docker                       dockerSettings
 }
 
 func asJSON(typeURL string, v any) *anypb.Any {
@@ -60,8 +60,12 @@ func (c *client) newBase(ctx context.Context, image string) (base, error) {
 	if err != nil {
 		return base{}, err
 	}
+	var docker struct{ Config dockerSettings }
+	if err := c.read(ctx, t.path[len(t.path)-1], &docker); err != nil {
+		return base{}, about(ref, err)
+	}
 	snapshotter, _, err := c.snapshotter(ctx, t)
-	return base{t.image(ref).Ref.Full(), snapshotter, t.snapshot(), t.config.Config}, err
+	return base{t.image(ref).Ref.Full(), snapshotter, t.snapshot(), t.config.Config, docker.Config}, err
 }
 
 // prepare creates the container's record and files, or takes over those of an earlier run. It returns the mounts of the
@@ -74,11 +78,17 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec) ([]*types.Mo
 	if err != nil {
 		return nil, err
 	}
-	spec, err := s.runtime(b.Config)
+	s.Task.Mounts = withImageVolumes(s.Task.Mounts, b.Config)
+	volumes, err := s.volumes()
 	if err != nil {
 		return nil, err
 	}
-	k.settings, k.StopSignal = spec.Process, b.Config.StopSignal
+	spec, err := s.runtime(b.Config, volumes)
+	if err != nil {
+		return nil, err
+	}
+	k.settings, k.StopSignal, k.groups = spec.Process, b.Config.StopSignal, s.Task.Container.Groups
+	k.Check, k.Exposed = b.Docker.check(s.Task.Container.Check), exposedPorts(b.Config)
 	record := &containers.Container{
 		ID: k.id, Image: b.Image, Labels: map[string]string{ownerLabel: s.Engine.owner()},
 		Runtime: &containers.Container_Runtime{Name: "io.containerd.runc.v2"}, Spec: asJSON(runtimeTypes+"Spec", spec),
@@ -98,11 +108,18 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec) ([]*types.Mo
 		return nil, err
 	}
 	user := cmp.Or(s.Task.User, b.Config.User)
-	if user != "" || slices.ContainsFunc(s.Task.Mounts, s.Engine.lacksVolume) {
-		read := func(root string) error { return k.readImage(s, root, user) }
+	hasIDs := user != "" || len(k.groups) > 0
+	maps.DeleteFunc(volumes, func(_ string, v volume) bool { return !v.needsFiles() })
+	if hasIDs || len(volumes) > 0 {
+		read := func(root string) (err error) {
+			if hasIDs {
+				k.settings.User, err = lookUpUser(root, cmp.Or(user, "0:0"), k.groups)
+			}
+			return cmp.Or(err, fillAll(volumes, root))
+		}
 		err = withRoot(mounts, filepath.Join(s.Dir, "root"), read)
 	}
-	if err == nil && (existed || user != "") {
+	if err == nil && (existed || hasIDs) {
 		record.Spec = asJSON(runtimeTypes+"Spec", spec)
 		mask := &fieldmaskpb.FieldMask{Paths: []string{"spec"}}
 		_, err = c.containers.Update(ctx, &containers.UpdateContainerRequest{Container: record, UpdateMask: mask})
@@ -119,21 +136,4 @@ func (c *client) files(ctx context.Context, id string, b base) ([]*types.Mount, 
 	}
 	kept, err := c.snapshots.Mounts(ctx, &snapshots.MountsRequest{Snapshotter: b.Snapshotter, Key: id})
 	return kept.GetMounts(), err
-}
-
-// readImage takes the user's ids and the contents of new volumes from the files below root.
-func (k *Container) readImage(s Spec, root, user string) (err error) {
-	if user != "" {
-		if k.settings.User, err = lookUpUser(root, user); err != nil {
-			return err
-		}
-	}
-	for _, m := range s.Task.Mounts {
-		if s.Engine.lacksVolume(m) {
-			if err := s.Engine.makeVolume(m, root); err != nil {
-				return fmt.Errorf("cannot create volume %s: %w", m.Source, err)
-			}
-		}
-	}
-	return nil
 }

@@ -65,6 +65,8 @@ type Engine struct {
 	Config
 
 	hurried atomic.Bool
+	mount   func(source, target, kind string, flags uintptr, data string) error // tests replace it
+	removed chan struct{}                                                       // see Removed
 
 	dialing sync.Mutex
 	client  *client
@@ -74,11 +76,15 @@ type Engine struct {
 	known    map[swarmnet.TaskID]bool // tasks that may have a container
 	fetching map[string]chan struct{} // closed when the pull of a name ends
 	failed   map[attempt]failure
+	mounting map[swarmnet.TaskID]*mounting
 }
 
 // New returns an Engine without a connection.
 func New(cfg Config) *Engine {
-	return &Engine{Config: cfg, known: map[swarmnet.TaskID]bool{}, fetching: map[string]chan struct{}{}}
+	return &Engine{
+		Config: cfg, mount: unix.Mount, removed: make(chan struct{}, 1), known: map[swarmnet.TaskID]bool{},
+		fetching: map[string]chan struct{}{}, mounting: map[swarmnet.TaskID]*mounting{},
+	}
 }
 
 // client is a connection to one run of containerd.
@@ -239,6 +245,9 @@ func (e *Engine) Look(ctx context.Context) error {
 		same := e.listed == c
 		e.mu.Unlock()
 		if !same {
+			for _, name := range e.entries(taskPrefix) {
+				e.Expect(swarmnet.TaskID(name[len(taskPrefix):]))
+			}
 			err = e.eachContainer(ctx, c, func(m *containers.Container) { e.Expect(swarmnet.TaskID(m.GetID())) })
 		}
 		if err == nil {

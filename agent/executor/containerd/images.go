@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/containerd/api/services/containers/v1"
 	"github.com/containerd/containerd/api/services/images/v1"
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
@@ -55,17 +54,15 @@ func rootOf(m *images.Image) oci.Descriptor {
 	return oci.Descriptor{MediaType: d.GetMediaType(), Digest: digest.Digest(d.GetDigest()), Size: d.GetSize()}
 }
 
-// find returns the record of an image, or nil. If ref has a digest, the name does not matter.
+// find returns a record of an image, or nil. If ref has a digest, the name does not matter.
 func (c *client) find(ctx context.Context, ref swarmnet.ImageRef) (*images.Image, error) {
-	filter := fmt.Sprintf("name==%q", ref.Full())
-	if ref.Digest != "" {
-		filter = fmt.Sprintf("target.digest==%q", ref.Digest)
+	all, err := c.list(ctx)
+	for _, s := range all {
+		if s.ref.Digest == ref.Digest || ref.Digest == "" && s.current && s.ref.Short() == ref.Short() {
+			return s.records[0], nil
+		}
 	}
-	found, err := c.images.List(ctx, &images.ListImagesRequest{Filters: []string{filter}})
-	if len(found.GetImages()) == 0 {
-		return nil, err
-	}
-	return found.GetImages()[0], nil
+	return nil, err
 }
 
 // install unpacks an image and then names it. A second name with the digest keeps it when its tag moves on, because a
@@ -116,33 +113,70 @@ func (e *Engine) Resolve(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.
 	return digest, "", err
 }
 
-// stored is an image with the names of its records.
+// stored is an image with its records. That of its tag is the first, if it has one.
 type stored struct {
 	ref     swarmnet.ImageRef
-	root    oci.Descriptor
-	records []string
-	current bool // its tag leads to it
+	records []*images.Image
+	came    time.Time // of the last pull or load
+	current bool      // its tag leads to it
 }
 
 func (c *client) list(ctx context.Context) ([]*stored, error) {
 	found, err := c.images.List(ctx, &images.ListImagesRequest{})
-	var out []*stored
+	return group(found.GetImages()), err
+}
+
+// group returns the images of records that are ordered by name. Services pull by NAME:TAG@DIGEST, so several images may
+// have one tag. It leads to the one that was loaded under it, or else to the last that came.
+func group(records []*images.Image) (out []*stored) {
 	byRef := map[swarmnet.ImageRef]*stored{}
-	for _, m := range found.GetImages() {
+	for _, m := range records {
 		ref, err := swarmnet.ParseImage(m.GetName())
 		if err != nil {
 			continue // of another tool; no task can name it
 		}
-		current := ref.Digest == ""
 		ref.Digest = m.GetTarget().GetDigest()
 		s := byRef[ref]
 		if s == nil {
-			s = &stored{ref: ref, root: rootOf(m)}
+			s = &stored{ref: ref}
 			byRef[ref], out = s, append(out, s)
 		}
-		s.records, s.current = append(s.records, m.GetName()), s.current || current
+		came := m.GetCreatedAt().AsTime()
+		if !strings.Contains(m.GetName(), "@") { // only the record of a tag changes its image
+			came = m.GetUpdatedAt().AsTime()
+		}
+		if s.records = append(s.records, m); came.After(s.came) {
+			s.came = came
+		}
 	}
-	return out, err
+	byTag := map[string]*stored{}
+	for _, s := range out {
+		other := byTag[s.ref.Short()]
+		if s.ref.Tag != "" && (other == nil || s.holdsTag() || !other.holdsTag() && s.came.After(other.came)) {
+			byTag[s.ref.Short()] = s
+		}
+	}
+	for _, s := range byTag {
+		s.current = true
+	}
+	return out
+}
+
+// holdsTag reports whether it was the last to be loaded under its tag.
+func (s *stored) holdsTag() bool {
+	return !strings.Contains(s.records[0].GetName(), "@") && s.records[0].GetLabels()[loadedLabel] != ""
+}
+
+// describe returns an image. If its tag has moved on, it has none.
+func (c *client) describe(ctx context.Context, s *stored) Image {
+	im := Image{Ref: s.ref}
+	if t, err := walk(ctx, rootOf(s.records[0]), c.read); err == nil { // a damaged one can still be removed
+		im = t.image(s.ref)
+	}
+	if !s.current {
+		im.Ref.Tag = ""
+	}
+	return im
 }
 
 // Images returns the images of this node, ordered by name. An image whose tag has moved on has none.
@@ -150,25 +184,11 @@ func (e *Engine) Images(ctx context.Context) (out []Image, err error) {
 	err = e.do(ctx, func(c *client) error {
 		all, err := c.list(ctx)
 		for _, s := range all {
-			im := Image{Ref: s.ref}
-			if t, err := walk(ctx, s.root, c.read); err == nil { // a damaged one is listed, so that it can be removed
-				im = t.image(s.ref)
-			}
-			if s.replaced(all) {
-				im.Ref.Tag = ""
-			}
-			out = append(out, im)
+			out = append(out, c.describe(ctx, s))
 		}
 		return err
 	})
 	return out, err
-}
-
-// replaced reports whether the tag leads to another image.
-func (s *stored) replaced(all []*stored) bool {
-	return !s.current && slices.ContainsFunc(all, func(o *stored) bool {
-		return o.current && o.ref.Short() == s.ref.Short()
-	})
 }
 
 // matching returns the images with a name, or else those whose digest begins with it.
@@ -178,7 +198,7 @@ func matching(all []*stored, name string) []*stored {
 	var byName, byID []*stored
 	for _, s := range all {
 		switch same := err == nil && s.ref.Repository() == ref.Repository(); {
-		case same && s.ref.Digest == ref.Digest, same && ref.Digest == "" && s.ref.Tag == ref.Tag && !s.replaced(all):
+		case same && s.ref.Digest == ref.Digest, same && ref.Digest == "" && s.ref.Tag == ref.Tag && s.current:
 			byName = append(byName, s)
 		case len(id) >= 4 && strings.HasPrefix(s.ref.Digest, "sha256:"+id):
 			byID = append(byID, s)
@@ -201,30 +221,50 @@ func (e *Engine) RemoveImage(ctx context.Context, name string, force bool) error
 		if len(found) == 0 {
 			return fmt.Errorf("image %q: %w: see `swarmnet image ls`", name, ErrNotFound)
 		}
-		digest, user := found[0].ref.Digest, ""
+		digest := found[0].ref.Digest
 		if slices.ContainsFunc(found, func(s *stored) bool { return s.ref.Digest != digest }) {
 			return fmt.Errorf("%q stands for several images: give an id from `swarmnet image ls`", name)
 		}
-		err = e.eachContainer(ctx, c, func(m *containers.Container) {
-			if strings.HasSuffix(m.GetImage(), digest) {
-				user = m.GetID()
-			}
-		})
+		users, err := e.users(ctx, c)
 		if err != nil {
 			return err
 		}
-		if user != "" && !force {
+		if user := users[digest]; user != "" && !force {
 			return fmt.Errorf("image %s is used by sandbox %s: remove that first, or use --force",
 				name, swarmnet.ShortID(user))
 		}
 		for _, s := range found {
-			for _, record := range s.records {
-				_, err := c.images.Delete(ctx, &images.DeleteImageRequest{Name: record, Sync: true})
-				if unless(codes.NotFound, err) != nil {
-					return err
-				}
+			if err := c.remove(ctx, s, all); err != nil {
+				return err
 			}
 		}
 		return nil
 	})
+}
+
+// remove deletes the records of one of all images. Earlier images lose its tag first, or that would return to them.
+func (c *client) remove(ctx context.Context, s *stored, all []*stored) error {
+	var gone []*images.Image
+	for _, o := range all {
+		if !s.current || o == s || o.ref.Short() != s.ref.Short() {
+			continue
+		}
+		o.ref.Tag = ""
+		record := &images.Image{Name: o.ref.Full(), Target: o.records[0].GetTarget(), Labels: o.records[0].GetLabels()}
+		if o.byHand() {
+			record.Labels = map[string]string{keptLabel: "true"}
+		}
+		_, err := c.images.Create(ctx, &images.CreateImageRequest{Image: record})
+		if unless(codes.AlreadyExists, err) != nil {
+			return err
+		}
+		gone = append(gone, o.records...)
+	}
+	for _, record := range append(gone, s.records...) {
+		_, err := c.images.Delete(ctx, &images.DeleteImageRequest{Name: record.GetName(), Sync: true})
+		if unless(codes.NotFound, err) != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -34,7 +34,7 @@ func (k *Container) Exec(x executor.Exec) (*Process, error) {
 	settings.Cwd, settings.Terminal = path.Join("/", cmp.Or(x.Dir, settings.Cwd)), x.TTY
 	var err error
 	if x.User != "" {
-		if settings.User, err = lookUpUser(fmt.Sprintf("/proc/%d/root", k.PID), x.User); err != nil {
+		if settings.User, err = lookUpUser(fmt.Sprintf("/proc/%d/root", k.PID), x.User, k.groups); err != nil {
 			return nil, err
 		}
 	}

@@ -46,6 +46,9 @@ func (e *Engine) Remove(ctx context.Context, id swarmnet.TaskID) error {
 		if err := c.endRun(ctx, string(id)); err != nil {
 			return err
 		}
+		if err := e.removeFiles(id); err != nil {
+			return err
+		}
 		_, err := c.containers.Delete(ctx, &containers.DeleteContainerRequest{ID: string(id)})
 		return unless(codes.NotFound, err)
 	})
@@ -58,11 +61,18 @@ func (e *Engine) Remove(ctx context.Context, id swarmnet.TaskID) error {
 		e.listed = nil
 		return nil
 	}
+	select {
+	case e.removed <- struct{}{}:
+	default:
+	}
 	if delete(e.known, id); len(e.known) == 0 {
 		cgroup.Everywhere(e.Cgroup).RemoveEmpty()
 	}
 	return nil
 }
+
+// Removed returns a channel that gets a value after containers have been removed.
+func (e *Engine) Removed() <-chan struct{} { return e.removed }
 
 // endRun kills the processes of a container, if it has any, and deletes containerd's record of that run.
 func (c *client) endRun(ctx context.Context, id string) error {

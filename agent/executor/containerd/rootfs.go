@@ -43,8 +43,8 @@ func withRoot(mounts []*types.Mount, dir string, use func(root string) error) er
 	return cmp.Or(use(dir), unix.Unmount(dir, 0))
 }
 
-// lookUpUser returns the ids for NAME|UID[:GROUP|GID] by the files below root.
-func lookUpUser(root, name string) (specs.User, error) {
+// lookUpUser returns the ids for NAME|UID[:GROUP|GID] and further groups, by the files below root.
+func lookUpUser(root, name string, groups []string) (specs.User, error) {
 	passwd, err := fs.RootPath(root, "/etc/passwd")
 	group, groupErr := fs.RootPath(root, "/etc/group")
 	var u *user.ExecUser
@@ -54,8 +54,12 @@ func lookUpUser(root, name string) (specs.User, error) {
 	if err != nil {
 		return specs.User{}, fmt.Errorf("%w: as user %q of the image: %w", executor.ErrNotExecutable, name, err)
 	}
+	more, err := user.GetAdditionalGroupsPath(groups, group)
+	if err != nil {
+		return specs.User{}, fmt.Errorf("%w: with the image's groups %q: %w", executor.ErrNotExecutable, groups, err)
+	}
 	out := specs.User{UID: uint32(u.Uid), GID: uint32(u.Gid), AdditionalGids: []uint32{uint32(u.Gid)}}
-	for _, gid := range u.Sgids {
+	for _, gid := range append(u.Sgids, more...) {
 		out.AdditionalGids = append(out.AdditionalGids, uint32(gid))
 	}
 	return out, nil

@@ -18,10 +18,13 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
-// initPath is the path of Spec.Init in the container.
-const initPath = "/dev/init"
+const (
+	initPath      = "/dev/init"    // of Spec.Init in the container
+	initLibraries = "/dev/init.d/" // has Spec.InitLibraries
+)
 
 // Spec describes a container. Its network namespace is that of the process that creates it.
 type Spec struct {
@@ -31,8 +34,12 @@ type Spec struct {
 	Capabilities uint64
 	// Dir has the files resolv.conf, hosts and hostname.
 	Dir string
-	// Init is a static program of the node with its first arguments. If it is set, it starts the command.
+	// Init is a program of the node with its first arguments. If it is set, it starts the command.
 	Init []string
+	// InitLibraries are the dynamic linker and then the libraries of that program, unless it is static.
+	InitLibraries []string `json:",omitempty"`
+	// AppArmor is the name of its profile, if it has one.
+	AppArmor string `json:",omitempty"`
 	// Cgroup is the path of its cgroup. If it is empty, that lies below Engine.Cgroup.
 	Cgroup string `json:",omitempty"`
 }
@@ -80,13 +87,13 @@ func environment(tty bool, lists ...[]string) []string {
 }
 
 // runtime returns the configuration for runc, with root as the user.
-func (s Spec) runtime(image oci.ImageConfig) (*specs.Spec, error) {
+func (s Spec) runtime(image oci.ImageConfig, volumes map[string]volume) (*specs.Spec, error) {
 	t := s.Task
 	process, err := s.process(image)
 	if err != nil {
 		return nil, err
 	}
-	mounts, err := s.mounts()
+	mounts, err := s.mounts(volumes)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +113,21 @@ func (s Spec) runtime(image oci.ImageConfig) (*specs.Spec, error) {
 	}
 	if t.OwnNetwork {
 		linux.Sysctl["net.ipv4.ip_unprivileged_port_start"] = "0"
+		if hasAllGroups() {
+			linux.Sysctl["net.ipv4.ping_group_range"] = "0 2147483647"
+		}
+	}
+	for _, d := range t.Container.Devices {
+		if err := addDevice(linux, d); err != nil {
+			return nil, err
+		}
+	}
+	for _, m := range t.Mounts { // a mount propagates only if the container's root does
+		if strings.HasSuffix(m.Propagation, "shared") {
+			linux.RootfsPropagation = "shared"
+		} else if strings.HasSuffix(m.Propagation, "slave") {
+			linux.RootfsPropagation = cmp.Or(linux.RootfsPropagation, "rslave")
+		}
 	}
 	maps.Copy(linux.Sysctl, t.Sysctls)
 	out := &specs.Spec{
@@ -120,18 +142,37 @@ func (s Spec) cgroup() string { return cmp.Or(s.Cgroup, path.Join(s.Engine.Cgrou
 
 func unified() bool { return unix.Access("/sys/fs/cgroup/cgroup.controllers", unix.F_OK) == nil }
 
+// hasAllGroups reports whether the user namespace maps all group ids. Otherwise the kernel refuses a range of all.
+func hasAllGroups() bool {
+	ids, err := os.ReadFile("/proc/self/gid_map")
+	return err != nil || slices.Equal(strings.Fields(string(ids)), []string{"0", "0", "4294967295"})
+}
+
+// InitCommand returns the words that start Init in the container. The image may have another C library, or none.
+func (s Spec) InitCommand() []string {
+	command := append([]string{initPath}, s.Init[1:]...)
+	var inside []string
+	for _, file := range s.InitLibraries {
+		inside = append(inside, initLibraries+path.Base(file))
+	}
+	if len(inside) == 0 {
+		return command
+	}
+	return append([]string{inside[0], "--preload", strings.Join(inside[1:], ":")}, command...)
+}
+
 func (s Spec) process(image oci.ImageConfig) (*specs.Process, error) {
 	t := s.Task
 	p := &specs.Process{
 		Args: commandLine(*t.Container, image), Cwd: path.Join("/", cmp.Or(t.Dir, image.WorkingDir)), Terminal: t.TTY,
 		Env:         environment(t.TTY, image.Env, []string{"HOSTNAME=" + t.Hostname}, t.Env),
-		OOMScoreAdj: &t.OOMScoreAdj, NoNewPrivileges: *t.Privileges.NoNewPrivileges,
+		OOMScoreAdj: &t.OOMScoreAdj, NoNewPrivileges: *t.Privileges.NoNewPrivileges, ApparmorProfile: s.AppArmor,
 	}
 	if len(p.Args) == 0 {
 		return nil, fmt.Errorf("%w: the image has none, and none was given", executor.ErrNotFound)
 	}
 	if len(s.Init) > 0 {
-		p.Args = slices.Concat([]string{initPath}, s.Init[1:], p.Args)
+		p.Args = append(s.InitCommand(), p.Args...)
 	}
 	var all []string
 	for i, name := range swarmnet.CapabilityNames() {
@@ -159,7 +200,7 @@ func resources(l swarmnet.Limits) *specs.LinuxResources {
 	}
 	if l.MemoryBytes != 0 {
 		r.Memory = &specs.LinuxMemory{Limit: new(int64(l.MemoryBytes))}
-		if unified() || unix.Access("/sys/fs/cgroup/memory/memory.memsw.limit_in_bytes", unix.F_OK) == nil {
+		if cgroup.CountsSwap() { // otherwise runc 1.1 fails
 			r.Memory.Swap = r.Memory.Limit
 		}
 	}
@@ -170,7 +211,7 @@ func resources(l swarmnet.Limits) *specs.LinuxResources {
 }
 
 // mounts returns all mounts, each after those that it lies in. A mount of the task replaces a usual one.
-func (s Spec) mounts() ([]specs.Mount, error) {
+func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 	all := map[string]specs.Mount{}
 	add := func(kind, source, target, options string) {
 		all[target] = specs.Mount{Type: kind, Source: source, Destination: target, Options: strings.Split(options, ",")}
@@ -179,7 +220,8 @@ func (s Spec) mounts() ([]specs.Mount, error) {
 	add("proc", "proc", "/proc", inert)
 	add("tmpfs", "tmpfs", "/dev", "nosuid,mode=755,size=64m")
 	add("devpts", "devpts", "/dev/pts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5")
-	add("tmpfs", "shm", "/dev/shm", inert+",mode=1777,size=64m")
+	shmSize := cmp.Or(s.Task.Container.ShmSizeBytes, 64<<20)
+	add("tmpfs", "shm", "/dev/shm", fmt.Sprint(inert, ",mode=1777,size=", shmSize))
 	add("mqueue", "mqueue", "/dev/mqueue", inert)
 	add("sysfs", "sysfs", "/sys", inert+",ro")
 	add("cgroup", "cgroup", "/sys/fs/cgroup", inert+",ro")
@@ -189,6 +231,9 @@ func (s Spec) mounts() ([]specs.Mount, error) {
 	if len(s.Init) > 0 {
 		add("bind", s.Init[0], initPath, "bind,ro")
 	}
+	for _, file := range s.InitLibraries {
+		add("bind", file, initLibraries+path.Base(file), "bind,ro")
+	}
 	for _, m := range s.Task.Mounts {
 		access := "rw"
 		if m.ReadOnly {
@@ -196,15 +241,19 @@ func (s Spec) mounts() ([]specs.Mount, error) {
 		}
 		switch o := m.Tmpfs; m.Type {
 		case swarmnet.MountVolume:
-			add("bind", s.Engine.VolumePath(m.Source), m.Target, "rbind,rprivate,"+access)
+			add("bind", volumes[m.Target].source, m.Target, "rbind,rprivate,"+access)
 		case swarmnet.MountBind:
-			if _, err := os.Stat(m.Source); err != nil {
+			_, err := os.Stat(m.Source)
+			if m.CreateSource && errors.Is(err, os.ErrNotExist) {
+				err = os.MkdirAll(m.Source, 0o755)
+			}
+			if err != nil {
 				return nil, fmt.Errorf("mount source %s on this node: %w", m.Source, errors.Unwrap(err))
 			}
 			if m.ReadOnly && !errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
 				access += ",rro" // also the mounts below it, since Linux 5.12
 			}
-			add("bind", m.Source, m.Target, "rbind,rprivate,"+access)
+			add("bind", m.Source, m.Target, "rbind,"+cmp.Or(m.Propagation, "rprivate")+","+access)
 		default:
 			options := fmt.Sprintf("nosuid,nodev,%s,mode=%o,uid=%d,gid=%d", access, cmp.Or(o.Mode, 0o1777), o.UID, o.GID)
 			if o.SizeBytes != 0 {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 )
@@ -29,15 +30,23 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 		Capabilities: spec.Privileges.Capabilities(defaults),
 	}
 	s.Task.Ulimits, s.Task.Privileges.NoNewPrivileges = nil, &c.NoNewPrivileges
-	for _, u := range c.Ulimits {
+	for _, u := range withOwnUlimits(c.Ulimits) { // the others would be containerd's
 		s.Task.Ulimits = append(s.Task.Ulimits, withinKernel(u))
 	}
-	var err error
-	if s.Dir, err = filepath.Abs(dir); err == nil && spec.Container.Init {
-		s.Init = []string{"", ShimArg, initArg}
-		s.Init[0], err = os.Executable()
-	}
 	p.Containers.Expect(spec.ID)
+	var err error
+	args := firstArgs(spec.Settings, spec.Container.Init)
+	if s.Dir, err = filepath.Abs(dir); err == nil && args != nil {
+		s.Init = append([]string{""}, args...)
+		s.Init[0], err = os.Executable()
+		s.InitLibraries = librariesOf("/proc/self")
+	}
+	if err == nil && spec.Container.Log != (swarmnet.LogLimits{}) {
+		err = logOnDisk(dir, p.Containers.TaskDir(spec.ID))
+	}
+	if err == nil {
+		s.AppArmor, err = containerd.AppArmor("/")
+	}
 	return s, err
 }
 
@@ -66,6 +75,12 @@ func (s *shim) runContainer() error {
 	s.container, s.inside = k, map[execKey]*containerd.Process{}
 	if CheckSignal(k.StopSignal) == nil {
 		s.rec.StopSignal = k.StopSignal
+	}
+	s.rec.Image = &executor.ImageSettings{Exposed: k.Exposed}
+	if k.Check != nil {
+		check := *k.Check
+		check.Command, check.ReportOnly = nil, s.spec.Run != 0 // only sandboxes have runs; the command may be long
+		s.rec.Image.Check = &check
 	}
 	if s.rec.Stopping {
 		_ = k.Signal(syscall.SIGKILL)
@@ -109,6 +124,14 @@ func (s *shim) startInside(x executor.Exec) (*containerd.Process, error) {
 	if k == nil {
 		return nil, errGone
 	}
+	if len(x.Command) == 0 && k.Check != nil {
+		x.Command = k.Check.Command
+	}
+	c := *s.spec.Container
+	if args := firstArgs(c.Task.Settings, false); args != nil {
+		c.Init = append([]string{""}, args...)
+		x.Command = append(c.InitCommand(), x.Command...)
+	}
 	return k.Exec(x)
 }
 
@@ -137,17 +160,21 @@ func (s *shim) execInside(c *net.UnixConn, req request, files [3]*os.File) {
 	s.say(c, message{Exec: req.Seq, Code: code})
 }
 
-// probeInside runs a health check in the container. If containerd fails, the error is executor.ErrUnavailable.
+// probeInside runs a health check in the container, by default the image's. If containerd fails, the error is
+// executor.ErrUnavailable.
 func (s *shim) probeInside(command []string, timeout time.Duration) error {
 	p, err := s.startInside(executor.Exec{Command: command})
 	if err != nil {
 		return err
 	}
-	ended := make(chan error, 1)
+	name, ended := "the image's health check", make(chan error, 1)
+	if len(command) > 0 {
+		name = command[0]
+	}
 	go func() {
 		code, err := p.Wait()
 		if code != 0 {
-			err = cmp.Or(err, fmt.Errorf("%s ended with status %d", command[0], code))
+			err = cmp.Or(err, fmt.Errorf("%s ended with status %d", name, code))
 		}
 		ended <- err
 	}()
@@ -159,7 +186,7 @@ func (s *shim) probeInside(command []string, timeout time.Duration) error {
 	if p.Signal(syscall.SIGKILL) != nil { // it has ended, or nobody can tell
 		return executor.ErrUnavailable
 	}
-	return fmt.Errorf("%s took longer than %s", command[0], timeout)
+	return fmt.Errorf("%s took longer than %s", name, timeout)
 }
 
 // resize passes the size of a terminal on to a container: to a command of exec, or else to its own.

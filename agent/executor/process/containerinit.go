@@ -6,6 +6,9 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 
 	"golang.org/x/term"
@@ -41,4 +44,25 @@ func initMain(command []string) int {
 			return exitCode(ws)
 		}
 	}
+}
+
+// librariesOf returns the dynamic linker and then the libraries of a process, or nil if its program is static. proc is
+// its directory in /proc.
+func librariesOf(proc string) (files []string) {
+	program, _ := os.Readlink(proc + "/exe")
+	mapped, _ := os.ReadFile(proc + "/maps") // without it, the program counts as static
+	for line := range strings.Lines(string(mapped)) {
+		at := strings.IndexByte(line, '/')
+		if at < 0 || !strings.Contains(line[:at], " r-xp ") || strings.TrimSpace(line[at:]) == program {
+			continue
+		}
+		switch file := strings.TrimSuffix(strings.TrimSpace(line[at:]), " (deleted)"); { // an upgrade has replaced it
+		case slices.Contains(files, file):
+		case strings.HasPrefix(filepath.Base(file), "ld-"):
+			files = slices.Insert(files, 0, file)
+		default:
+			files = append(files, file)
+		}
+	}
+	return files
 }

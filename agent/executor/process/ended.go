@@ -2,6 +2,7 @@ package process
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 // KeepOutput implements executor.Executor. It makes hard links in EndedDir/TASK.SERVICE, so that readers find the
 // output at every moment.
 func (e *Executor) KeepOutput(id swarmnet.TaskID, service swarmnet.ServiceID) error {
-	if size, _ := logUsage(e.dir(id)); size == 0 || e.cfg.EndedDir == "" {
+	if size, _ := logUsage(filepath.Dir(logPath(e.dir(id)))); size == 0 || e.cfg.EndedDir == "" {
 		return nil
 	}
 	e.endedMu.Lock()
@@ -30,6 +32,9 @@ func (e *Executor) KeepOutput(id swarmnet.TaskID, service swarmnet.ServiceID) er
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+	if path := logPath(e.dir(id)); filepath.Dir(path) != e.dir(id) {
+		return errors.Join(copyEndOfLog(path, filepath.Join(dir, logFile)), trimEnded(e.cfg.EndedDir))
+	}
 	for _, name := range []string{logFile + ".1", logFile} {
 		err := os.Link(filepath.Join(e.dir(id), name), filepath.Join(dir, name))
 		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, os.ErrExist) {
@@ -37,6 +42,22 @@ func (e *Executor) KeepOutput(id swarmnet.TaskID, service swarmnet.ServiceID) er
 		}
 	}
 	return trimEnded(e.cfg.EndedDir)
+}
+
+// copyEndOfLog copies as much of a log on disk as other tasks have.
+func copyEndOfLog(from, to string) error {
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, closeOlder := lastOfLog(f, logFiles*LogSize)
+	defer closeOlder()
+	text, err := io.ReadAll(io.LimitReader(r, logFiles*LogSize))
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(to, text, 0o600, atomicfile.NoSync)
 }
 
 // openEnded opens the log that KeepOutput has kept of a task.

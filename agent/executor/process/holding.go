@@ -189,7 +189,7 @@ func (h *holding) watch() (executor.Status, <-chan struct{}) {
 	r := h.rec
 	return executor.Status{
 		ID: h.id, Run: r.Run, Phase: r.Phase, PID: r.PID, StartedAt: r.StartedAt, EndedAt: r.EndedAt,
-		ExitCode: r.ExitCode, Err: r.Err, OOMKilled: r.OOMKilled, Fenced: r.Fenced,
+		ExitCode: r.ExitCode, Err: r.Err, OOMKilled: r.OOMKilled, Fenced: r.Fenced, Image: r.Image,
 		Stopping: r.Stopping || r.Exiting && r.Phase == executor.Running,
 	}, h.changed
 }

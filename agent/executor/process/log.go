@@ -2,16 +2,50 @@ package process
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/swarmnet/swarmnet"
 )
 
-// LogSize is the maximum size of a log file in octets. A full file becomes log.1, and a new one starts. So the output
-// of a task needs at most twice as much.
+// LogSize is the default size of a log file in octets. A full file becomes log.1, and a new one starts.
 const LogSize = 1 << 20
+
+// logFiles is the default number of log files.
+const logFiles = 2
+
+// logsLink is the entry of a task's directory that leads to its log files, if they are on disk.
+const logsLink = "logs"
+
+// logOnDisk makes the log files of the task in dir lie in another directory, because dir may be in memory.
+func logOnDisk(dir, disk string) error {
+	if err := os.MkdirAll(disk, 0o700); err != nil {
+		return err
+	}
+	return os.Symlink(disk, filepath.Join(dir, logsLink))
+}
+
+// logPath returns the path of the newest log file of the task in dir.
+func logPath(dir string) string {
+	if disk, err := os.Readlink(filepath.Join(dir, logsLink)); err == nil {
+		dir = disk
+	}
+	return filepath.Join(dir, logFile)
+}
+
+// olderLog returns the path that a log file has after n rotations.
+func olderLog(path string, n uint32) string {
+	if n == 0 {
+		return path
+	}
+	return fmt.Sprint(path, ".", n)
+}
 
 // maxLine is the maximum length of a line in the log. Longer lines are split.
 const maxLine = 8 << 10
@@ -23,6 +57,8 @@ type logWriter struct {
 	path string
 	file *os.File
 	size int64
+
+	limits swarmnet.LogLimits
 }
 
 func newLogWriter(path string) (*logWriter, error) {
@@ -71,7 +107,7 @@ func (l *logWriter) write(stream, tag string, line []byte) {
 	rec = append(rec, ' ')
 	rec = append(rec, line...)
 	rec = append(rec, '\n')
-	if l.size+int64(len(rec)) > LogSize {
+	if l.size > 0 && uint64(l.size)+uint64(len(rec)) > cmp.Or(l.limits.MaxSizeBytes, LogSize) {
 		l.rotate()
 	}
 	n, _ := l.file.Write(rec)
@@ -80,11 +116,15 @@ func (l *logWriter) write(stream, tag string, line []byte) {
 
 // rotate starts a new log file. If this fails, the old one is used further.
 func (l *logWriter) rotate() {
-	if err := os.Rename(l.path, l.path+".1"); err != nil {
+	f, err := os.OpenFile(l.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
 		return
 	}
-	f, err := os.OpenFile(l.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
+	for n := cmp.Or(l.limits.MaxFiles, logFiles) - 1; n > 0; n-- {
+		_ = os.Rename(olderLog(l.path, n-1), olderLog(l.path, n)) // it may not exist yet
+	}
+	if err := os.Rename(f.Name(), l.path); err != nil {
+		f.Close()
 		return
 	}
 	l.file.Close()

@@ -1,13 +1,14 @@
 package process
 
 import (
-	"bufio"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
@@ -18,7 +19,7 @@ func readAll(t *testing.T, path string, tail int) (lines []string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	err = past(path+".1", bufio.NewReaderSize(f, 2*maxLine), executor.LogQuery{Tail: tail}, func(l executor.Line) error {
+	err = past(f, executor.LogQuery{Tail: tail}, func(l executor.Line) error {
 		lines = append(lines, string(l.Data))
 		return nil
 	})
@@ -66,5 +67,43 @@ func TestLogIsBounded(t *testing.T) {
 	}
 	if got := readAll(t, path, 3); len(got) != 3 || got[2] != fmt.Sprintf("line %d\n", n-1) {
 		t.Errorf("tail: %q", got)
+	}
+}
+
+func TestLogHasTheSizeAndNumberOfFilesThatATaskSets(t *testing.T) {
+	for _, files := range []uint32{1, 5} {
+		e, disk := &Executor{cfg: Config{Dir: t.TempDir(), EndedDir: t.TempDir()}}, t.TempDir()
+		if err := errors.Join(os.Mkdir(e.dir("t"), 0o700), logOnDisk(e.dir("t"), disk)); err != nil {
+			t.Fatal(err)
+		}
+		w, err := newLogWriter(logPath(e.dir("t")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.limits = swarmnet.LogLimits{MaxSizeBytes: 600_000, MaxFiles: files}
+		const n = 4000
+		line := func(i int) string { return fmt.Sprintf("%1000d\n", i) }
+		for i := range n {
+			w.copy("stdout", strings.NewReader(line(i)))
+		}
+		if entries, _ := os.ReadDir(disk); len(entries) != int(files) {
+			t.Errorf("the files are %v, and should be %d", entries, files)
+		}
+		if err := e.KeepOutput("t", "s"); err != nil {
+			t.Fatal(err)
+		}
+		kept := filepath.Join(e.cfg.EndedDir, "t.s", logFile)
+		for _, c := range []struct {
+			got         []string
+			least, most int
+		}{
+			{readAll(t, w.path, 0), 500*int(files) - 499, 600 * int(files)},
+			{readAll(t, w.path, 3), 3, 3},
+			{readAll(t, kept, 0), min(500*int(files)-499, 1900), 2 * LogSize / 1000},
+		} {
+			if len(c.got) < c.least || len(c.got) > c.most || c.got[0] != line(n-len(c.got)) {
+				t.Errorf("%d files have %d lines, and should have the last %d to %d", files, len(c.got), c.least, c.most)
+			}
+		}
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"os"
-	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -28,7 +29,7 @@ func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQ
 	var f *os.File
 	err := os.ErrNotExist
 	if unknown == nil {
-		f, err = os.Open(filepath.Join(h.dir, logFile))
+		f, err = os.Open(logPath(h.dir))
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		f, err = e.openEnded(id)
@@ -62,7 +63,7 @@ func bounded(q executor.LogQuery, sink logSink) logSink {
 }
 
 func (e *Executor) read(ctx context.Context, h *holding, path string, r *bufio.Reader, file **os.File, q executor.LogQuery, sink logSink) error {
-	if err := past(path+".1", r, q, sink); err != nil || !q.Follow {
+	if err := past(*file, q, sink); err != nil || !q.Follow {
 		return err
 	}
 	sink = bounded(q, sink)
@@ -97,8 +98,35 @@ func (e *Executor) read(ctx context.Context, h *holding, path string, r *bufio.R
 	}
 }
 
-// past passes the existing lines of the older and the current file to sink, limited to the last lines of the query.
-func past(older string, current *bufio.Reader, q executor.LogQuery, sink logSink) error {
+// maxRecord bounds the length of a line in a log file.
+const maxRecord = maxLine + 64
+
+// lastOfLog returns a reader for the records in the last size octets of a log. newest is its newest file, which is read
+// last, and stays open.
+func lastOfLog(newest *os.File, size int64) (r io.Reader, closeOlder func()) {
+	var parts []io.Reader
+	var older []*os.File
+	for f, n := newest, uint32(1); f != nil; n++ {
+		st, err := f.Stat()
+		if err == nil && (f == newest || rotated(f, newest)) { // it may have been renamed meanwhile
+			parts = append(parts, f)
+			if size -= st.Size(); size < 0 {
+				rest := make([]byte, maxRecord) // of the record that is cut
+				got, _ := f.ReadAt(rest, -size-1)
+				_, _ = f.Seek(-size+int64(bytes.IndexByte(rest[:got], '\n')), io.SeekStart)
+				break
+			}
+		}
+		if f, _ = os.Open(olderLog(newest.Name(), n)); f != nil {
+			older = append(older, f)
+		}
+	}
+	slices.Reverse(parts)
+	return io.MultiReader(parts...), func() { closeAll(older) }
+}
+
+// past passes the existing lines of all files of a log to sink, limited to the last lines of the query.
+func past(newest *os.File, q executor.LogQuery, sink logSink) error {
 	keep := sink
 	var ring []executor.Line
 	if q.Tail > 0 {
@@ -111,29 +139,22 @@ func past(older string, current *bufio.Reader, q executor.LogQuery, sink logSink
 		}
 	}
 	keep = bounded(q, keep)
-	until := false
-	if f, err := os.Open(older); err == nil {
-		err := drain(bufio.NewReaderSize(f, 2*maxLine), keep)
-		f.Close()
-		if until = errors.Is(err, errUntil); err != nil && !until {
-			return err
-		}
+	size := int64(math.MaxInt64)
+	if q.Tail > 0 && q.Until.IsZero() {
+		size = int64(min(q.Tail, math.MaxInt32)) * maxRecord
 	}
-	if !until {
-		err := drain(current, keep)
-		if until = errors.Is(err, errUntil); err != nil && !until {
-			return err
-		}
+	all, closeOlder := lastOfLog(newest, size)
+	defer closeOlder()
+	err := drain(bufio.NewReaderSize(all, 2*maxLine), keep)
+	if err != nil && !errors.Is(err, errUntil) {
+		return err
 	}
 	for _, l := range ring {
 		if err := sink(l); err != nil {
 			return err
 		}
 	}
-	if until {
-		return errUntil
-	}
-	return nil
+	return err
 }
 
 // drain reads records up to the end of the file. Each record is written by one call, so it is always complete.

@@ -74,6 +74,9 @@ func ShimMain(args []string) int {
 	if len(args) > 1 && args[0] == initArg && os.Getpid() == 1 {
 		return initMain(args[1:])
 	}
+	if len(args) > 2 && args[0] == variablesArg {
+		return variablesMain(args[1], args[2:])
+	}
 	ofContainer := len(args) == 1 && args[0] == containerArg && syscall.Access(sockFile, syscall.F_OK) == nil
 	if !ofContainer && (os.Getpid() != 1 || len(args) != 0) {
 		fmt.Fprintln(os.Stderr, "swarmnet shim: only the daemon starts a shim; use `swarmnet run` or `swarmnet service create`")
@@ -112,6 +115,9 @@ func (s *shim) run() error {
 		return err
 	}
 	s.rec.Run = s.spec.Run
+	if err := s.spec.readVariables(); err != nil {
+		return err
+	}
 	children, err := os.OpenRoot("/proc/self/task") // before a new /proc hides it: see daemonPID
 	if err != nil {
 		return err
@@ -121,8 +127,11 @@ func (s *shim) run() error {
 			return err
 		}
 	}
-	if s.log, err = newLogWriter(logFile); err != nil {
+	if s.log, err = newLogWriter(logPath(".")); err != nil {
 		return err
+	}
+	if c := s.spec.Container; c != nil {
+		s.log.limits = c.Task.Container.Log
 	}
 	if err := s.save(atomicfile.NoSync); err != nil {
 		return err

@@ -40,6 +40,8 @@ type record struct {
 	// For containers:
 	StopSignal string `json:"stop_signal,omitempty"` // of the image
 	Exiting    bool   `json:"exiting,omitempty"`     // it has ended, and its exit status is awaited
+
+	Image *executor.ImageSettings `json:"image,omitempty"`
 }
 
 func readRecord(dir string) (record, error) {

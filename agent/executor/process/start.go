@@ -21,6 +21,11 @@ const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 
 // Start implements executor.Executor.
 func (e *Executor) Start(ctx context.Context, spec executor.Spec) error {
+	defer func() {
+		if ctx.Err() == nil { // otherwise the shim may still need them
+			e.cfg.Policy.Containers.Unmount(spec.ID)
+		}
+	}()
 	h, err := e.get(spec.ID)
 	if err != nil || h.status().Phase >= executor.Ended && h.status().Run != spec.Run {
 		if err == nil { // its shim may not have ended yet, and may still use the sandbox
@@ -34,6 +39,7 @@ func (e *Executor) Start(ctx context.Context, spec executor.Spec) error {
 		}
 		e.hold(h)
 	}
+	defer h.dropSecrets()
 	return h.started(ctx)
 }
 
@@ -90,6 +96,7 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 // discard removes a workload that could not be started.
 func (e *Executor) discard(id swarmnet.TaskID) {
 	_ = removeCgroup(e.dir(id))
+	dropSecrets(e.dir(id))
 	_ = os.RemoveAll(e.dir(id))
 	e.mu.Lock()
 	delete(e.held, id)
@@ -127,6 +134,9 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 		}
 	}
 	spec.Hostname = hostname
+	if spec, err = withSecrets(dir, spec); err != nil {
+		return err
+	}
 	container, err := policy.containerSpec(dir, spec, confined)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -21,14 +22,31 @@ func defaultFileLimit() swarmnet.Ulimit {
 	return swarmnet.Ulimit{Name: "nofile", Soft: int64(min(own.Max, 1<<16)), Hard: int64(min(own.Max, 1<<19))}
 }
 
-func setUlimits(all []swarmnet.Ulimit) error {
-	resources := map[string]int{
+// withOwnUlimits adds this process's value of each ulimit that a list lacks.
+func withOwnUlimits(given []swarmnet.Ulimit) []swarmnet.Ulimit {
+	all, resources := slices.Clip(given), ulimitResources()
+	for _, name := range swarmnet.UlimitNames() {
+		var own syscall.Rlimit
+		has := slices.ContainsFunc(given, func(u swarmnet.Ulimit) bool { return u.Name == name })
+		if !has && syscall.Getrlimit(resources[name], &own) == nil {
+			all = append(all, swarmnet.Ulimit{Name: name, Soft: int64(own.Cur), Hard: int64(own.Max)})
+		}
+	}
+	return all
+}
+
+func ulimitResources() map[string]int {
+	return map[string]int{
 		"as": unix.RLIMIT_AS, "core": unix.RLIMIT_CORE, "cpu": unix.RLIMIT_CPU, "data": unix.RLIMIT_DATA,
 		"fsize": unix.RLIMIT_FSIZE, "locks": unix.RLIMIT_LOCKS, "memlock": unix.RLIMIT_MEMLOCK,
 		"msgqueue": unix.RLIMIT_MSGQUEUE, "nice": unix.RLIMIT_NICE, "nofile": unix.RLIMIT_NOFILE,
 		"nproc": unix.RLIMIT_NPROC, "rss": unix.RLIMIT_RSS, "rtprio": unix.RLIMIT_RTPRIO, "rttime": unix.RLIMIT_RTTIME,
 		"sigpending": unix.RLIMIT_SIGPENDING, "stack": unix.RLIMIT_STACK,
 	}
+}
+
+func setUlimits(all []swarmnet.Ulimit) error {
+	resources := ulimitResources()
 	for _, u := range all {
 		resource, ok := resources[u.Name]
 		if !ok {

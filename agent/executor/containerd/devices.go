@@ -1,0 +1,45 @@
+package containerd
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// addDevice gives a container a device of the node. A directory, such as /dev/dri, stands for all devices in it.
+func addDevice(to *specs.Linux, d swarmnet.Device) error {
+	source, err := filepath.EvalSymlinks(d.Source)
+	if err != nil {
+		return fmt.Errorf("device %s on this node: %w", d.Source, errors.Unwrap(err))
+	}
+	before := len(to.Devices)
+	err = filepath.WalkDir(source, func(path string, entry fs.DirEntry, err error) error {
+		var st unix.Stat_t
+		if err != nil || entry.Type()&fs.ModeDevice == 0 || unix.Stat(path, &st) != nil {
+			return err
+		}
+		kind, major, minor := "b", int64(unix.Major(uint64(st.Rdev))), int64(unix.Minor(uint64(st.Rdev)))
+		if entry.Type()&fs.ModeCharDevice != 0 {
+			kind = "c"
+		}
+		to.Devices = append(to.Devices, specs.LinuxDevice{
+			Path: d.Target + strings.TrimPrefix(path, source), Type: kind, Major: major, Minor: minor,
+			FileMode: new(os.FileMode(st.Mode).Perm()), UID: &st.Uid, GID: &st.Gid,
+		})
+		to.Resources.Devices = append(to.Resources.Devices,
+			specs.LinuxDeviceCgroup{Allow: true, Type: kind, Major: &major, Minor: &minor, Access: d.Access})
+		return nil
+	})
+	if err == nil && len(to.Devices) == before {
+		return fmt.Errorf("%s is no device on this node", d.Source)
+	}
+	return err
+}

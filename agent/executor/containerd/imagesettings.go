@@ -1,0 +1,76 @@
+package containerd
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// dockerSettings has the settings that Docker adds to the configuration of an image.
+type dockerSettings struct {
+	Shell       []string `json:",omitempty"`
+	Healthcheck struct {
+		Test                                          []string
+		Interval, Timeout, StartPeriod, StartInterval time.Duration
+		Retries                                       int32
+	} `json:",omitzero"`
+}
+
+// check returns the image's HEALTHCHECK with a task's changes and Docker's defaults, or nil.
+func (c dockerSettings) check(changes swarmnet.ImageCheck) *swarmnet.HealthCheck {
+	h := c.Healthcheck
+	if changes.Off || len(h.Test) < 2 || h.Test[0] != "CMD" && h.Test[0] != "CMD-SHELL" {
+		return nil
+	}
+	command := h.Test[1:]
+	if h.Test[0] == "CMD-SHELL" {
+		if command = slices.Concat(c.Shell, command); len(c.Shell) == 0 {
+			command = append([]string{"/bin/sh", "-c"}, command...)
+		}
+	}
+	return &swarmnet.HealthCheck{
+		Command:       command,
+		Interval:      cmp.Or(changes.Interval, max(0, h.Interval), 30*time.Second),
+		Timeout:       cmp.Or(changes.Timeout, max(0, h.Timeout), 30*time.Second),
+		Retries:       cmp.Or(changes.Retries, uint32(max(0, h.Retries)), 3),
+		StartPeriod:   cmp.Or(changes.StartPeriod, max(0, h.StartPeriod)),
+		StartInterval: cmp.Or(changes.StartInterval, max(0, h.StartInterval)),
+	}
+}
+
+// maxExposed bounds the ports that are watched, because they must fit into a message of the shim.
+const maxExposed = 64
+
+// exposedPorts returns the lowest TCP ports of an image's EXPOSE.
+func exposedPorts(image oci.ImageConfig) (ports []uint16) {
+	for text := range image.ExposedPorts {
+		if n, err := strconv.ParseUint(strings.TrimSuffix(text, "/tcp"), 10, 16); err == nil && n > 0 {
+			ports = append(ports, uint16(n))
+		}
+	}
+	slices.Sort(ports)
+	return ports[:min(len(ports), maxExposed)]
+}
+
+// withImageVolumes adds an unnamed volume for each VOLUME of an image. It leaves out those within a mount of the task,
+// because they would hide the files that the user keeps there.
+func withImageVolumes(mounts []swarmnet.Mount, image oci.ImageConfig) []swarmnet.Mount {
+	mounts = slices.Clip(mounts)
+	for _, target := range slices.Sorted(maps.Keys(image.Volumes)) {
+		m := swarmnet.Mount{Type: swarmnet.MountVolume, Target: path.Join("/", target)}
+		within := func(dir string) bool { return strings.HasPrefix(m.Target+"/", dir+"/") }
+		covered := slices.ContainsFunc(mounts, func(o swarmnet.Mount) bool { return within(o.Target) })
+		if !covered && !within("/sys") && !within("/dev") && m.Validate() == nil {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
+}
