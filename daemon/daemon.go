@@ -127,6 +127,7 @@ func Run(ctx context.Context, cfg Config) error {
 	g.Go(func() error { return d.runMembers(ctx) })
 	g.Go(func() error { return d.followAddresses(ctx) })
 	g.Go(func() error { return d.runDocker(ctx) })
+	g.Go(func() error { return d.sweepImages(ctx) })
 	g.Go(func() error { return serve(ctx, d.localServer(), l) })
 	d.notifyReady(ctx)
 	return g.Wait()

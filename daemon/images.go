@@ -34,6 +34,8 @@ func imageError(err error) error {
 		return nil
 	case errors.Is(err, containerd.ErrNotFound):
 		return status.Error(codes.NotFound, err.Error())
+	case errors.Is(err, containerd.ErrExists):
+		return status.Error(codes.AlreadyExists, err.Error())
 	case errors.Is(err, executor.ErrUnavailable):
 		return status.Errorf(codes.FailedPrecondition, "%v: see `swarmnet doctor`", err)
 	}
@@ -89,6 +91,9 @@ func (s imagesServer) PullImage(req *pb.ImageRequest, stream pb.Images_PullImage
 			_ = stream.Send(&pb.PullProgress{Done: done, Total: total}) // the pull ends with the stream
 		}
 	})
+	if err == nil && ref.Digest != "" {
+		err = s.d.containers.Keep(stream.Context(), ref)
+	}
 	if err != nil {
 		return imageError(err)
 	}
@@ -141,6 +146,14 @@ func (s imagesServer) volumeUsers(ctx context.Context) (map[string][]string, err
 	return users, nil
 }
 
+func (s imagesServer) CreateVolume(_ context.Context, req *pb.CreateVolumeRequest) (*pb.CreateVolumeResponse, error) {
+	options := cmp.Or(wire.VolumeOptionsFromProto(req.GetOptions()), &swarmnet.VolumeOptions{})
+	if err := cmp.Or(swarmnet.ValidateVolumeName(req.GetName()), options.Validate()); err != nil {
+		return nil, badRequest(err)
+	}
+	return &pb.CreateVolumeResponse{}, imageError(s.d.containers.CreateVolume(req.GetName(), *options))
+}
+
 func (s imagesServer) ListVolumes(ctx context.Context, _ *pb.ListVolumesRequest) (*pb.ListVolumesResponse, error) {
 	users, err := s.volumeUsers(ctx)
 	if err != nil {
@@ -149,8 +162,11 @@ func (s imagesServer) ListVolumes(ctx context.Context, _ *pb.ListVolumesRequest)
 	resp := &pb.ListVolumesResponse{}
 	names, err := s.d.containers.VolumeNames()
 	for _, name := range names {
-		resp.Volumes = append(resp.Volumes,
-			&pb.Volume{Name: name, Path: s.d.containers.VolumePath(name), Users: users[name]})
+		options, _ := s.d.containers.VolumeOptions(name) // a damaged one is listed, so that it can be removed
+		resp.Volumes = append(resp.Volumes, &pb.Volume{
+			Name: name, Path: s.d.containers.VolumePath(name), Users: users[name],
+			Options: wire.VolumeOptionsToProto(&options),
+		})
 	}
 	return resp, imageError(err)
 }

@@ -22,6 +22,52 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ImageKeys stand for images.
+type ImageKeys struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each is a digest, or REGISTRY/PATH:TAG for specs without one.
+	Keys          []string `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageKeys) Reset() {
+	*x = ImageKeys{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageKeys) ProtoMessage() {}
+
+func (x *ImageKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageKeys.ProtoReflect.Descriptor instead.
+func (*ImageKeys) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ImageKeys) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 // Image is an image on a node.
 type Image struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -43,7 +89,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -55,7 +101,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -68,7 +114,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{0}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Image) GetRepository() string {
@@ -128,7 +174,7 @@ type ImageRequest struct {
 
 func (x *ImageRequest) Reset() {
 	*x = ImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -140,7 +186,7 @@ func (x *ImageRequest) String() string {
 func (*ImageRequest) ProtoMessage() {}
 
 func (x *ImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -153,7 +199,7 @@ func (x *ImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRequest.ProtoReflect.Descriptor instead.
 func (*ImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ImageRequest) GetImage() string {
@@ -194,7 +240,7 @@ type RegistryLogin struct {
 
 func (x *RegistryLogin) Reset() {
 	*x = RegistryLogin{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -206,7 +252,7 @@ func (x *RegistryLogin) String() string {
 func (*RegistryLogin) ProtoMessage() {}
 
 func (x *RegistryLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -219,7 +265,7 @@ func (x *RegistryLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryLogin.ProtoReflect.Descriptor instead.
 func (*RegistryLogin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RegistryLogin) GetRegistry() string {
@@ -265,7 +311,7 @@ type ResolveImageResponse struct {
 
 func (x *ResolveImageResponse) Reset() {
 	*x = ResolveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -277,7 +323,7 @@ func (x *ResolveImageResponse) String() string {
 func (*ResolveImageResponse) ProtoMessage() {}
 
 func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -290,7 +336,7 @@ func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveImageResponse.ProtoReflect.Descriptor instead.
 func (*ResolveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ResolveImageResponse) GetDigest() string {
@@ -329,7 +375,7 @@ type PullProgress struct {
 
 func (x *PullProgress) Reset() {
 	*x = PullProgress{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -341,7 +387,7 @@ func (x *PullProgress) String() string {
 func (*PullProgress) ProtoMessage() {}
 
 func (x *PullProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -354,7 +400,7 @@ func (x *PullProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullProgress.ProtoReflect.Descriptor instead.
 func (*PullProgress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PullProgress) GetDone() int64 {
@@ -389,7 +435,7 @@ type LoadImagesRequest struct {
 
 func (x *LoadImagesRequest) Reset() {
 	*x = LoadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -401,7 +447,7 @@ func (x *LoadImagesRequest) String() string {
 func (*LoadImagesRequest) ProtoMessage() {}
 
 func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -414,7 +460,7 @@ func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadImagesRequest.ProtoReflect.Descriptor instead.
 func (*LoadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LoadImagesRequest) GetData() []byte {
@@ -433,7 +479,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -445,7 +491,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -458,7 +504,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
 }
 
 // ImageList has images.
@@ -472,7 +518,7 @@ type ImageList struct {
 
 func (x *ImageList) Reset() {
 	*x = ImageList{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +530,7 @@ func (x *ImageList) String() string {
 func (*ImageList) ProtoMessage() {}
 
 func (x *ImageList) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +543,7 @@ func (x *ImageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageList.ProtoReflect.Descriptor instead.
 func (*ImageList) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImageList) GetImages() []*Image {
@@ -520,7 +566,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -532,7 +578,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -545,7 +591,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveImageRequest) GetRef() string {
@@ -571,7 +617,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +629,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +642,154 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+}
+
+// PruneImagesRequest chooses among the images that nothing needs.
+type PruneImagesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also those with a tag.
+	All bool `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	// Only those that were built before this time. Absent: any.
+	Until         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PruneImagesRequest) Reset() {
+	*x = PruneImagesRequest{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PruneImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PruneImagesRequest) ProtoMessage() {}
+
+func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
+func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PruneImagesRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *PruneImagesRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+// CreateVolumeRequest describes a new volume.
+type CreateVolumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Its settings.
+	Options       *VolumeOptions `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateVolumeRequest) Reset() {
+	*x = CreateVolumeRequest{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateVolumeRequest) ProtoMessage() {}
+
+func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
+func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CreateVolumeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *CreateVolumeRequest) GetOptions() *VolumeOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+// CreateVolumeResponse has no fields.
+type CreateVolumeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateVolumeResponse) Reset() {
+	*x = CreateVolumeResponse{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateVolumeResponse) ProtoMessage() {}
+
+func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
+func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
 }
 
 // Volume is a named directory of a node for containers.
@@ -607,14 +800,16 @@ type Volume struct {
 	// Directory on the node.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Names of the sandboxes and tasks that mount it.
-	Users         []string `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
+	Users []string `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
+	// Its settings.
+	Options       *VolumeOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +821,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +834,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Volume) GetName() string {
@@ -663,6 +858,13 @@ func (x *Volume) GetUsers() []string {
 	return nil
 }
 
+func (x *Volume) GetOptions() *VolumeOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
 // ListVolumesRequest has no fields.
 type ListVolumesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -672,7 +874,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -684,7 +886,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -697,7 +899,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
 }
 
 // ListVolumesResponse has volumes.
@@ -711,7 +913,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +925,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +938,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -755,7 +957,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +969,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,14 +982,16 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\"\xc0\x01\n" +
+	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\"\x1f\n" +
+	"\tImageKeys\x12\x12\n" +
+	"\x04keys\x18\x01 \x03(\tR\x04keys\"\xc0\x01\n" +
 	"\x05Image\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -822,15 +1026,23 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x12RemoveImageRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x15\n" +
-	"\x13RemoveImageResponse\"F\n" +
+	"\x13RemoveImageResponse\"X\n" +
+	"\x12PruneImagesRequest\x12\x10\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x120\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"_\n" +
+	"\x13CreateVolumeRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
+	"\aoptions\x18\x02 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\"\x16\n" +
+	"\x14CreateVolumeResponse\"|\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
-	"\x05users\x18\x03 \x03(\tR\x05users\"\x14\n" +
+	"\x05users\x18\x03 \x03(\tR\x05users\x124\n" +
+	"\aoptions\x18\x04 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\"\x14\n" +
 	"\x12ListVolumesRequest\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\xc9\x04\n" +
+	"\x14RemoveVolumeResponse2\xf4\x05\n" +
 	"\x06Images\x12S\n" +
 	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12J\n" +
 	"\tPullImage\x12\x19.swarmnet.v1.ImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12M\n" +
@@ -838,9 +1050,13 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"LoadImages\x12\x1e.swarmnet.v1.LoadImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04(\x01\x12K\n" +
 	"\n" +
 	"ListImages\x12\x1e.swarmnet.v1.ListImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
-	"\vRemoveImage\x12\x1f.swarmnet.v1.RemoveImageRequest\x1a .swarmnet.v1.RemoveImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
+	"\vRemoveImage\x12\x1f.swarmnet.v1.RemoveImageRequest\x1a .swarmnet.v1.RemoveImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12M\n" +
+	"\vPruneImages\x12\x1f.swarmnet.v1.PruneImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
+	"\fCreateVolume\x12 .swarmnet.v1.CreateVolumeRequest\x1a!.swarmnet.v1.CreateVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vListVolumes\x12\x1f.swarmnet.v1.ListVolumesRequest\x1a .swarmnet.v1.ListVolumesResponse\"\x05\x8a\xb5\x18\x01\x04\x12P\n" +
-	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x04B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x042Q\n" +
+	"\bImageUse\x12E\n" +
+	"\vNamedImages\x12\x16.swarmnet.v1.ImageKeys\x1a\x16.swarmnet.v1.ImageKeys\"\x06\x8a\xb5\x18\x02\x02\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_images_proto_rawDescOnce sync.Once
@@ -854,52 +1070,66 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_swarmnet_v1_images_proto_goTypes = []any{
-	(*Image)(nil),                 // 0: swarmnet.v1.Image
-	(*ImageRequest)(nil),          // 1: swarmnet.v1.ImageRequest
-	(*RegistryLogin)(nil),         // 2: swarmnet.v1.RegistryLogin
-	(*ResolveImageResponse)(nil),  // 3: swarmnet.v1.ResolveImageResponse
-	(*PullProgress)(nil),          // 4: swarmnet.v1.PullProgress
-	(*LoadImagesRequest)(nil),     // 5: swarmnet.v1.LoadImagesRequest
-	(*ListImagesRequest)(nil),     // 6: swarmnet.v1.ListImagesRequest
-	(*ImageList)(nil),             // 7: swarmnet.v1.ImageList
-	(*RemoveImageRequest)(nil),    // 8: swarmnet.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 9: swarmnet.v1.RemoveImageResponse
-	(*Volume)(nil),                // 10: swarmnet.v1.Volume
-	(*ListVolumesRequest)(nil),    // 11: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 12: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 13: swarmnet.v1.RemoveVolumeResponse
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(PullPolicy)(0),               // 15: swarmnet.v1.PullPolicy
-	(*ObjectRef)(nil),             // 16: swarmnet.v1.ObjectRef
+	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
+	(*Image)(nil),                 // 1: swarmnet.v1.Image
+	(*ImageRequest)(nil),          // 2: swarmnet.v1.ImageRequest
+	(*RegistryLogin)(nil),         // 3: swarmnet.v1.RegistryLogin
+	(*ResolveImageResponse)(nil),  // 4: swarmnet.v1.ResolveImageResponse
+	(*PullProgress)(nil),          // 5: swarmnet.v1.PullProgress
+	(*LoadImagesRequest)(nil),     // 6: swarmnet.v1.LoadImagesRequest
+	(*ListImagesRequest)(nil),     // 7: swarmnet.v1.ListImagesRequest
+	(*ImageList)(nil),             // 8: swarmnet.v1.ImageList
+	(*RemoveImageRequest)(nil),    // 9: swarmnet.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 10: swarmnet.v1.RemoveImageResponse
+	(*PruneImagesRequest)(nil),    // 11: swarmnet.v1.PruneImagesRequest
+	(*CreateVolumeRequest)(nil),   // 12: swarmnet.v1.CreateVolumeRequest
+	(*CreateVolumeResponse)(nil),  // 13: swarmnet.v1.CreateVolumeResponse
+	(*Volume)(nil),                // 14: swarmnet.v1.Volume
+	(*ListVolumesRequest)(nil),    // 15: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 16: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 17: swarmnet.v1.RemoveVolumeResponse
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(PullPolicy)(0),               // 19: swarmnet.v1.PullPolicy
+	(*VolumeOptions)(nil),         // 20: swarmnet.v1.VolumeOptions
+	(*ObjectRef)(nil),             // 21: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	14, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
-	15, // 1: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	2,  // 2: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	0,  // 3: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
-	0,  // 4: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	10, // 5: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	1,  // 6: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	1,  // 7: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	5,  // 8: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	6,  // 9: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	8,  // 10: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	11, // 11: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	16, // 12: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	3,  // 13: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	4,  // 14: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	7,  // 15: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	7,  // 16: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	9,  // 17: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	12, // 18: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	13, // 19: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	13, // [13:20] is the sub-list for method output_type
-	6,  // [6:13] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	18, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	19, // 1: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	3,  // 2: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	1,  // 3: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
+	1,  // 4: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
+	18, // 5: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	20, // 6: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	20, // 7: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	14, // 8: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	2,  // 9: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	2,  // 10: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	6,  // 11: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	7,  // 12: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	9,  // 13: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	11, // 14: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	12, // 15: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	15, // 16: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	21, // 17: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	0,  // 18: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	4,  // 19: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	5,  // 20: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	8,  // 21: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	8,  // 22: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	10, // 23: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	8,  // 24: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	13, // 25: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	16, // 26: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	17, // 27: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	0,  // 28: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	19, // [19:29] is the sub-list for method output_type
+	9,  // [9:19] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -916,9 +1146,9 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   18,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_swarmnet_v1_images_proto_goTypes,
 		DependencyIndexes: file_swarmnet_v1_images_proto_depIdxs,

@@ -24,6 +24,8 @@ const (
 	Images_LoadImages_FullMethodName   = "/swarmnet.v1.Images/LoadImages"
 	Images_ListImages_FullMethodName   = "/swarmnet.v1.Images/ListImages"
 	Images_RemoveImage_FullMethodName  = "/swarmnet.v1.Images/RemoveImage"
+	Images_PruneImages_FullMethodName  = "/swarmnet.v1.Images/PruneImages"
+	Images_CreateVolume_FullMethodName = "/swarmnet.v1.Images/CreateVolume"
 	Images_ListVolumes_FullMethodName  = "/swarmnet.v1.Images/ListVolumes"
 	Images_RemoveVolume_FullMethodName = "/swarmnet.v1.Images/RemoveVolume"
 )
@@ -45,6 +47,10 @@ type ImagesClient interface {
 	ListImages(ctx context.Context, in *ListImagesRequest, opts ...grpc.CallOption) (*ImageList, error)
 	// RemoveImage removes an image.
 	RemoveImage(ctx context.Context, in *RemoveImageRequest, opts ...grpc.CallOption) (*RemoveImageResponse, error)
+	// PruneImages removes images that no container, service or rollback needs, and returns them. It needs the managers.
+	PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (*ImageList, error)
+	// CreateVolume creates an empty volume. If it exists with another device, the code is ALREADY_EXISTS.
+	CreateVolume(ctx context.Context, in *CreateVolumeRequest, opts ...grpc.CallOption) (*CreateVolumeResponse, error)
 	// ListVolumes returns the node's volumes, ordered by name.
 	ListVolumes(ctx context.Context, in *ListVolumesRequest, opts ...grpc.CallOption) (*ListVolumesResponse, error)
 	// RemoveVolume deletes a volume with its files. No sandbox may mount it.
@@ -121,6 +127,26 @@ func (c *imagesClient) RemoveImage(ctx context.Context, in *RemoveImageRequest, 
 	return out, nil
 }
 
+func (c *imagesClient) PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (*ImageList, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImageList)
+	err := c.cc.Invoke(ctx, Images_PruneImages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *imagesClient) CreateVolume(ctx context.Context, in *CreateVolumeRequest, opts ...grpc.CallOption) (*CreateVolumeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateVolumeResponse)
+	err := c.cc.Invoke(ctx, Images_CreateVolume_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *imagesClient) ListVolumes(ctx context.Context, in *ListVolumesRequest, opts ...grpc.CallOption) (*ListVolumesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListVolumesResponse)
@@ -158,6 +184,10 @@ type ImagesServer interface {
 	ListImages(context.Context, *ListImagesRequest) (*ImageList, error)
 	// RemoveImage removes an image.
 	RemoveImage(context.Context, *RemoveImageRequest) (*RemoveImageResponse, error)
+	// PruneImages removes images that no container, service or rollback needs, and returns them. It needs the managers.
+	PruneImages(context.Context, *PruneImagesRequest) (*ImageList, error)
+	// CreateVolume creates an empty volume. If it exists with another device, the code is ALREADY_EXISTS.
+	CreateVolume(context.Context, *CreateVolumeRequest) (*CreateVolumeResponse, error)
 	// ListVolumes returns the node's volumes, ordered by name.
 	ListVolumes(context.Context, *ListVolumesRequest) (*ListVolumesResponse, error)
 	// RemoveVolume deletes a volume with its files. No sandbox may mount it.
@@ -186,6 +216,12 @@ func (UnimplementedImagesServer) ListImages(context.Context, *ListImagesRequest)
 }
 func (UnimplementedImagesServer) RemoveImage(context.Context, *RemoveImageRequest) (*RemoveImageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveImage not implemented")
+}
+func (UnimplementedImagesServer) PruneImages(context.Context, *PruneImagesRequest) (*ImageList, error) {
+	return nil, status.Error(codes.Unimplemented, "method PruneImages not implemented")
+}
+func (UnimplementedImagesServer) CreateVolume(context.Context, *CreateVolumeRequest) (*CreateVolumeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateVolume not implemented")
 }
 func (UnimplementedImagesServer) ListVolumes(context.Context, *ListVolumesRequest) (*ListVolumesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListVolumes not implemented")
@@ -286,6 +322,42 @@ func _Images_RemoveImage_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Images_PruneImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PruneImagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).PruneImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_PruneImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).PruneImages(ctx, req.(*PruneImagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Images_CreateVolume_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateVolumeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).CreateVolume(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_CreateVolume_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).CreateVolume(ctx, req.(*CreateVolumeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Images_ListVolumes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListVolumesRequest)
 	if err := dec(in); err != nil {
@@ -342,6 +414,14 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Images_RemoveImage_Handler,
 		},
 		{
+			MethodName: "PruneImages",
+			Handler:    _Images_PruneImages_Handler,
+		},
+		{
+			MethodName: "CreateVolume",
+			Handler:    _Images_CreateVolume_Handler,
+		},
+		{
 			MethodName: "ListVolumes",
 			Handler:    _Images_ListVolumes_Handler,
 		},
@@ -362,5 +442,113 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
+	Metadata: "swarmnet/v1/images.proto",
+}
+
+const (
+	ImageUse_NamedImages_FullMethodName = "/swarmnet.v1.ImageUse/NamedImages"
+)
+
+// ImageUseClient is the client API for ImageUse service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ImageUse is served by the managers. It tells a node which of its images must stay.
+type ImageUseClient interface {
+	// NamedImages returns those of the keys that a service's spec, its previous spec, or a task that has not ended names.
+	NamedImages(ctx context.Context, in *ImageKeys, opts ...grpc.CallOption) (*ImageKeys, error)
+}
+
+type imageUseClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewImageUseClient(cc grpc.ClientConnInterface) ImageUseClient {
+	return &imageUseClient{cc}
+}
+
+func (c *imageUseClient) NamedImages(ctx context.Context, in *ImageKeys, opts ...grpc.CallOption) (*ImageKeys, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImageKeys)
+	err := c.cc.Invoke(ctx, ImageUse_NamedImages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ImageUseServer is the server API for ImageUse service.
+// All implementations must embed UnimplementedImageUseServer
+// for forward compatibility.
+//
+// ImageUse is served by the managers. It tells a node which of its images must stay.
+type ImageUseServer interface {
+	// NamedImages returns those of the keys that a service's spec, its previous spec, or a task that has not ended names.
+	NamedImages(context.Context, *ImageKeys) (*ImageKeys, error)
+	mustEmbedUnimplementedImageUseServer()
+}
+
+// UnimplementedImageUseServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedImageUseServer struct{}
+
+func (UnimplementedImageUseServer) NamedImages(context.Context, *ImageKeys) (*ImageKeys, error) {
+	return nil, status.Error(codes.Unimplemented, "method NamedImages not implemented")
+}
+func (UnimplementedImageUseServer) mustEmbedUnimplementedImageUseServer() {}
+func (UnimplementedImageUseServer) testEmbeddedByValue()                  {}
+
+// UnsafeImageUseServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ImageUseServer will
+// result in compilation errors.
+type UnsafeImageUseServer interface {
+	mustEmbedUnimplementedImageUseServer()
+}
+
+func RegisterImageUseServer(s grpc.ServiceRegistrar, srv ImageUseServer) {
+	// If the following call panics, it indicates UnimplementedImageUseServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ImageUse_ServiceDesc, srv)
+}
+
+func _ImageUse_NamedImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImageKeys)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImageUseServer).NamedImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ImageUse_NamedImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImageUseServer).NamedImages(ctx, req.(*ImageKeys))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ImageUse_ServiceDesc is the grpc.ServiceDesc for ImageUse service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ImageUse_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "swarmnet.v1.ImageUse",
+	HandlerType: (*ImageUseServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "NamedImages",
+			Handler:    _ImageUse_NamedImages_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "swarmnet/v1/images.proto",
 }

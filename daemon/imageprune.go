@@ -1,0 +1,165 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// imageRest is the time for which the last image of a removed service stays, because it may be created again.
+	imageRest = time.Hour
+	// namedTimeout is the time that one manager has to tell which images it needs.
+	namedTimeout = 5 * time.Second
+)
+
+// sweepImages removes the images that only tasks have pulled and that nothing needs any more, until ctx ends.
+func (d *daemon) sweepImages(ctx context.Context) error {
+	limit, resting := rate.NewLimiter(rate.Every(20*time.Second), 8), restingImages{}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-d.containers.Removed():
+		case <-time.After(imageRest):
+		}
+		if limit.Wait(ctx) != nil || d.containers.Version() == "" {
+			continue
+		}
+		free, err := d.freeImages(ctx, func(u containerd.Unused) bool { return !u.ByHand })
+		var removed []containerd.Image
+		if err == nil {
+			removed, err = d.removeFree(ctx, resting.due(free, time.Now()))
+		}
+		for _, im := range removed {
+			d.log.Info("removed an image that nothing needs", "image", im.Ref.String())
+		}
+		if err != nil && ctx.Err() == nil {
+			d.log.Debug("old images stay for now", "err", err)
+		}
+	}
+}
+
+// restingImages has the time since which nothing needs an image.
+type restingImages map[swarmnet.ImageRef]time.Time
+
+// due returns those of all free images that are outdated or have rested.
+func (r *restingImages) due(free []containerd.Unused, now time.Time) (out []containerd.Unused) {
+	next := restingImages{}
+	for _, u := range free {
+		since, ok := (*r)[u.Ref]
+		if !ok {
+			since = now
+		}
+		if next[u.Ref] = since; u.Outdated || now.Sub(since) >= imageRest {
+			out = append(out, u)
+		}
+	}
+	*r = next
+	return out
+}
+
+// keysOf returns the keys of all names that lead to an image.
+func keysOf(im containerd.Image) []string {
+	tag := im.Ref
+	if tag.Digest = ""; tag.Tag == "" {
+		return []string{im.Ref.Key()}
+	}
+	return []string{im.Ref.Key(), tag.Key()}
+}
+
+// freeImages returns the chosen images that have no container, and that the managers do not need.
+func (d *daemon) freeImages(ctx context.Context, choose func(containerd.Unused) bool) ([]containerd.Unused, error) {
+	all, err := d.containers.UnusedImages(ctx)
+	all = slices.DeleteFunc(all, func(u containerd.Unused) bool { return !choose(u) })
+	m := d.current()
+	if err != nil || len(all) == 0 || m == nil {
+		return all, err
+	}
+	var keys []string
+	for _, u := range all {
+		keys = append(keys, keysOf(u.Image)...)
+	}
+	named, err := m.namedImages(ctx, keys)
+	if err != nil {
+		return nil, fmt.Errorf("the managers cannot tell which images their services need: %w", err)
+	}
+	return slices.DeleteFunc(all, func(u containerd.Unused) bool {
+		return slices.ContainsFunc(keysOf(u.Image), func(key string) bool { return slices.Contains(named, key) })
+	}), nil
+}
+
+// namedImages asks one manager after the other.
+func (m *member) namedImages(ctx context.Context, keys []string) ([]string, error) {
+	ask := func(addr string) (*pb.ImageKeys, error) {
+		ctx, cancel := context.WithTimeout(ctx, namedTimeout)
+		defer cancel()
+		if mgr := m.manager.Load(); mgr != nil {
+			return mgr.ImageUseServer().NamedImages(ctx, &pb.ImageKeys{Keys: slices.Clone(keys)})
+		}
+		conn, err := m.dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		defer conn.Close()
+		return pb.NewImageUseClient(conn).NamedImages(ctx, &pb.ImageKeys{Keys: keys})
+	}
+	addrs, why := m.managers(), "none is known"
+	if m.manager.Load() != nil {
+		addrs = []string{""}
+	}
+	for _, addr := range addrs {
+		named, err := ask(addr)
+		if err == nil {
+			return named.GetKeys(), nil
+		}
+		if why = status.Convert(err).Message(); status.Code(err) == codes.Unimplemented {
+			why = "upgrade them first"
+		}
+	}
+	return nil, errors.New(why)
+}
+
+// removeFree removes images of freeImages, except those that a task or a sandbox of this node names.
+func (d *daemon) removeFree(ctx context.Context, free []containerd.Unused) (removed []containerd.Image, err error) {
+	for _, u := range free {
+		a, err := d.awaitAgent(ctx)
+		if err != nil {
+			return removed, err
+		}
+		names := func(sb swarmnet.Sandbox) bool {
+			ref, err := swarmnet.ParseImage(sb.Spec.Task.Image())
+			return err == nil && slices.Contains(keysOf(u.Image), ref.Key())
+		}
+		needed := func() bool { return slices.ContainsFunc(allSandboxes(a), names) }
+		gone, err := d.containers.RemoveUnused(ctx, u, needed)
+		if err != nil {
+			return removed, err
+		}
+		if gone {
+			removed = append(removed, u.Image)
+		}
+	}
+	return removed, nil
+}
+
+func (s imagesServer) PruneImages(ctx context.Context, req *pb.PruneImagesRequest) (*pb.ImageList, error) {
+	free, err := s.d.freeImages(ctx, func(u containerd.Unused) bool {
+		return (req.GetAll() || u.Ref.Tag == "") && (req.GetUntil() == nil || u.Created.Before(req.GetUntil().AsTime()))
+	})
+	if err != nil {
+		return nil, imageError(err)
+	}
+	removed, err := s.d.removeFree(ctx, free)
+	return &pb.ImageList{Images: imagesToProto(removed...)}, imageError(err)
+}

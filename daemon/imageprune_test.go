@@ -1,0 +1,20 @@
+package daemon
+
+import (
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+)
+
+func TestLastImageOfARemovedServiceRests(t *testing.T) {
+	free, resting, now := []containerd.Unused{{}}, restingImages{}, time.Now()
+	for i, step := range []struct {
+		free []containerd.Unused
+		due  int
+	}{{free, 0}, {nil, 0}, {free, 0}, {free, 1}} { // it is needed again at the second step
+		if got := resting.due(step.free, now.Add(time.Duration(i)*imageRest)); len(got) != step.due {
+			t.Errorf("step %d: %d are due", i, len(got))
+		}
+	}
+}
