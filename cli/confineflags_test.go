@@ -40,8 +40,9 @@ func TestConfineFlags(t *testing.T) {
 		{"--limit-pids -1", "{{0 0 0} {0 0}}"},
 		{"--ulimit-add core=1:unlimited --ulimit-add nproc=7", "[{core 1 -1} {nproc 7 7}]"},
 		{"--sysctl-rm net.a --sysctl-add kernel.sem=1", "map[kernel.sem:1]"},
-		{"--mount-rm /tmp/ --tmpfs-add /run/:size=1k,mode=7,uid=3,exec", "[{tmpfs  /run false {1024 7 3 0 true}}]"},
-		{`--mount-add type=bind,"src=/a,b",dst=/tmp,ro`, "[{bind /a,b /tmp true {0 0 0 0 false}}]"},
+		{"--mount-rm /tmp/ --tmpfs-add /run/:size=1k,mode=7,uid=3,exec",
+			"[{tmpfs  /run false {1024 7 3 0 true}  false false  <nil>}]"},
+		{`--mount-add type=bind,"src=/a,b",dst=/tmp,ro`, "[{bind /a,b /tmp true {0 0 0 0 false}  false false  <nil>}]"},
 		{"--cap-drop kill", "{[] [CAP_KILL] <nil>}"},
 		{"--cap-drop all --cap-add cap_chown", "{[CAP_CHOWN] [ALL] <nil>}"},
 		{"--cap-add RESET", "{[] [] <nil>}"},
@@ -84,7 +85,7 @@ func FuzzConfineFlags(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, value string) {
 		for flag := range strings.FieldsSeq(`limit-cpu limit-memory limit-pids ulimit-add sysctl-add tmpfs-add mount-add
-			cap-add security-opt placement-pref-add`) {
+			cap-add security-opt placement-pref-add device-add log-opt`) {
 			if _, err := confined("--"+flag, value); err != nil && strings.Contains(err.Error(), "\n") {
 				t.Fatalf("--%s %q: the error has several lines: %v", flag, value, err)
 			}

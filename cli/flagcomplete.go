@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
@@ -77,5 +78,6 @@ func (a *app) lookups() specflags.Lookups {
 		Images: completeListed(a.listImages, imageName), Services: a.complete(0, serviceNames),
 		ServiceNetworks: a.completeServiceNetwork, SandboxNetworks: a.completeRunNetwork,
 		Signals: completeSignals, Allowed: a.completeAllowed,
+		Secrets: a.completeSecrets(swarmnet.KindSecret), Configs: a.completeSecrets(swarmnet.KindConfig),
 	}
 }

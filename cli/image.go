@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -22,7 +23,7 @@ func (a *app) imageCmd() *cobra.Command {
 Docker's. As in Docker, "images", "pull", "load" and "rmi" work without the noun.`,
 		Example: "  swarmnet image ls\n  docker save shop:1 | swarmnet image load",
 	})
-	cmd.AddCommand(a.imageCmds()...)
+	cmd.AddCommand(append(a.imageCmds(), a.imagePruneCmd())...)
 	return cmd
 }
 
@@ -73,8 +74,8 @@ func (a *app) imageLsCmd() *cobra.Command {
 	cmd := lsCmd(a, lister[*pb.Image, row]{
 		short: "List the images of this node",
 		long: `List the images of this node. The id is the beginning of the digest, and SIZE that of the download.
-An image stays when its tag moves on, because a service may return to it. NAME selects a repository,
-or one tag of it, and may contain the wildcards * and ?.`,
+A tag leads to the image that came last with it, and earlier ones have the tag <none>. NAME selects
+a repository, or one tag of it, and may contain the wildcards * and ?.`,
 		example: "  swarmnet image ls\n  swarmnet image ls 'shop*'\n  swarmnet image ls -q --filter dangling=true",
 		columns: []column[row]{
 			{"REPOSITORY", "Repository"}, {"TAG", "Tag"}, {"IMAGE ID", "ID"},
@@ -239,5 +240,52 @@ func (a *app) imageRmCmd() *cobra.Command {
 			})
 		}}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "also if containers use it; they keep its files")
+	return cmd
+}
+
+func (a *app) imagePruneCmd() *cobra.Command {
+	var (
+		req     pb.PruneImagesRequest
+		force   bool
+		filters []string
+	)
+	cmd := &cobra.Command{Use: "prune", Short: "Remove unused images from this node", Args: exactly(),
+		Long: `Remove the images without a tag from this node, or with --all any, and list them. An image stays if
+a container uses it, or if a service or its rollback names it, so the managers must answer.
+
+The daemon does this by itself for images that only tasks have pulled.`,
+		Example:           "  swarmnet image prune --force\n  swarmnet image prune --all --force --filter until=720h",
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			for _, f := range filters {
+				t, err := until(f, a.now())
+				if err != nil || t.IsZero() {
+					return cmp.Or(err, usagef("--filter %q: until=TIME is wanted", f))
+				}
+				req.Until = timestamppb.New(t)
+			}
+			images, err := a.images(cmd.Context())
+			if what := "this removes all unused images of this node"; err == nil && !force {
+				if !req.All {
+					what += " that have no tag"
+				}
+				err = a.confirm(what)
+			}
+			if err != nil {
+				return err
+			}
+			removed, err := images.PruneImages(cmd.Context(), &req)
+			for i, m := range removed.GetImages() {
+				if i == 0 {
+					fmt.Fprintln(a.stdout, "Deleted Images:")
+				}
+				fmt.Fprintln(a.stdout, imageName(m))
+			}
+			return err
+		}}
+	cmd.Flags().BoolVarP(&req.All, "all", "a", false, "also remove images that have a tag")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
+	cmd.Flags().StringArrayVar(&filters, "filter", nil, "remove only matches of until=TIME (built before it)")
+	a.mustCompleteFlag(cmd, "filter", completeKeys("until="))
 	return cmd
 }

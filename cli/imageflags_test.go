@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -34,8 +35,77 @@ func FuzzVolumeStaysInItsDirectory(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		m, err := parse.Volume(s)
-		if err == nil && m.Type == swarmnet.MountVolume && (strings.Contains(m.Source, "/") || m.Source[0] == '.') {
+		leaves := strings.Contains(m.Source, "/") || strings.HasPrefix(m.Source, ".")
+		if err == nil && m.Type == swarmnet.MountVolume && leaves {
 			t.Errorf("%q: %+v", s, m)
 		}
 	})
+}
+
+func TestFlagsOfContainers(t *testing.T) {
+	const cifs = "--mount-add src=v,dst=/v,volume-opt=type=cifs,volume-opt=device=//a/b,"
+	for _, c := range [][2]string{
+		{"--group-add 7 --group-add 7 --group-rm old", "[7]"},
+		{"--device-add /dev/a --device-add /dev/b:r --device-add /dev/c:/d", "[{/dev/a /dev/a rwm} {/dev/b /dev/b r} " +
+			"{/dev/c /d rwm}]"},
+		{"--shm-size 1g --log-driver json-file --log-opt max-size=1k --log-opt max-file=3", "1073741824 {1024 3}"},
+		{"--health-interval 2s", "{false 2s 0s 9 0s 0s} <nil>"},
+		{"--no-healthcheck", "{true 0s 0s 0 0s 0s} <nil>"},
+		{"--health-tcp 80", "{false 0s 0s 0 0s 0s} &{[] 80"},
+		{cifs + `"volume-opt=o=user=a,password=b"`, `"Device":"//a/b","Options":"user=a,password=b"`},
+		{"--mount-add dst=/v,consistency=cached", `"Source":""`},
+
+		{cifs + "volume-opt=o=password=open,sesame", "quote a field with commas"},
+		{cifs + "volume-opt=sesame", "type=, device= and o="},
+		{cifs + "volume-opt=o=password=sesame,type=bind", "absolute path"},
+		{"--mount-add src=v,dst=/v,volume-driver=rexray", `"rexray" does not exist`},
+		{"--mount-add src=v,dst=/v,volume-subpath=a/../..", "within the volume"},
+		{"--device-add /dev/a:/b:x", "r, w and m"},
+		{"--log-driver syslog", "json-file or local"},
+		{"--log-opt tag=a", "max-size=SIZE or"},
+	} {
+		old := &swarmnet.Container{Image: "a:1", Groups: []string{"old"}, Check: swarmnet.ImageCheck{Retries: 9}}
+		s := swarmnet.ServiceSpec{Task: swarmnet.TaskSpec{Container: old}}
+		err := update(&s, strings.Fields(c[0]+" web")...)
+		k := s.Task.Container
+		mounts, _ := json.Marshal(s.Task.Mounts)
+		got := fmt.Sprint(k.Groups, k.Devices, k.ShmSizeBytes, k.Log, k.Check, s.Task.Health, string(mounts))
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c[1]) || strings.Contains(got, "sesame") {
+			t.Errorf("%s: %s, want %s", c[0], got, c[1])
+		}
+	}
+}
+
+func TestVolumeFlagHasDockersOptions(t *testing.T) {
+	volume, bind := swarmnet.MountVolume, swarmnet.MountBind
+	for given, want := range map[string]swarmnet.Mount{
+		"/b":                       {Type: volume},
+		"a:/b:nocopy,ro":           {Type: volume, Source: "a", NoCopy: true, ReadOnly: true},
+		"/a:/b:z,cached,rprivate":  {Type: bind, Source: "/a"},
+		"/a:/b:Z,delegated,rslave": {Type: bind, Source: "/a", Propagation: "rslave"},
+	} {
+		want.Target = "/b"
+		if got, err := parse.Volume(given); got != want || err != nil {
+			t.Errorf("%s: %+v, %v", given, got, err)
+		}
+	}
+	for _, given := range []string{"", ":/b", "/b:ro", "a:/b:ro,rw", "a:/b:", "a:/b:rslave", "/a:/b:nocopy"} {
+		if got, err := parse.Volume(given); err == nil {
+			t.Errorf("%q is accepted as %+v", given, got)
+		}
+	}
+}
+
+func TestPlacementFlagsTakeDockersSpellings(t *testing.T) {
+	var s swarmnet.ServiceSpec
+	s.Task.Placement.Constraints, s.Task.Placement.Spread = []string{"node.labels.a == 1"}, []string{"node.labels.a"}
+	err := update(&s, strings.Fields(`--constraint-rm engine.labels.a==1 --constraint-add node.Labels.B!=2
+		--placement-pref-rm spread=node.Labels.a --placement-pref-add spread=node.id
+		--placement-pref-add spread=engine.labels.c web`)...)
+	if p := s.Task.Placement; fmt.Sprint(p.Constraints, p.Spread, err) != "[node.labels.B!=2] [node.labels.c] <nil>" {
+		t.Errorf("%+v, %v", p, err)
+	}
 }

@@ -18,7 +18,10 @@ func Container(s swarmnet.Sandbox, bound []swarmnet.PortSpec, networks Networks)
 		"NetworkSettings": networkSettings(s.Endpoints, bound, networks),
 		"Config":          config(s),
 		"Mounts": each(t.Mounts, func(m swarmnet.Mount) Object {
-			return Object{"Type": m.Type, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly}
+			return Object{
+				"Type": m.Type, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly,
+				"Propagation": m.Propagation,
+			}
 		}),
 	}
 }
@@ -33,7 +36,7 @@ func state(s swarmnet.Sandbox) Object {
 	if running {
 		o["Pid"] = s.Status.PID
 	}
-	if s.Spec.Task.Health != nil {
+	if s.Spec.Task.Health != nil || s.Status.Health != swarmnet.HealthNone { // the image may have the check
 		o["Health"] = Object{"Status": s.Status.Health}
 	}
 	return o

@@ -1,6 +1,7 @@
 package dockerview
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
@@ -17,8 +18,10 @@ func Service(s swarmnet.Service, status swarmnet.ServiceStatus, networks Network
 	})
 	o := Object{
 		"Spec": serviceSpec(s.Spec), "PreviousSpec": nil, "UpdateStatus": nil,
-		"Endpoint":      Object{"Spec": endpointSpec(s.Spec), "Ports": each(s.Ports, port), "VirtualIPs": vips},
-		"ServiceStatus": Object{"RunningTasks": status.Running, "DesiredTasks": status.Desired},
+		"Endpoint": Object{"Spec": endpointSpec(s.Spec), "Ports": each(s.Ports, port), "VirtualIPs": vips},
+		"ServiceStatus": Object{
+			"RunningTasks": status.Running, "DesiredTasks": status.Desired, "CompletedTasks": status.Completed,
+		},
 	}
 	if s.Previous != nil {
 		o["PreviousSpec"] = serviceSpec(*s.Previous)
@@ -47,12 +50,18 @@ func Task(t swarmnet.Task, endpoints []swarmnet.Endpoint, networks Networks) Obj
 }
 
 func serviceSpec(s swarmnet.ServiceSpec) Object {
-	mode := Object{"Replicated": nil, "Global": nil}
+	mode := Object{"Replicated": nil, "Global": nil, "ReplicatedJob": nil, "GlobalJob": nil}
 	switch s.Mode {
 	case swarmnet.Replicated:
 		mode["Replicated"] = Object{"Replicas": s.Replicas}
 	case swarmnet.Global:
 		mode["Global"] = true // Docker has an empty object, which would be false in templates here
+	case swarmnet.ReplicatedJob:
+		mode["ReplicatedJob"] = Object{
+			"MaxConcurrent": cmp.Or(s.MaxConcurrent, s.Replicas), "TotalCompletions": s.Replicas,
+		}
+	case swarmnet.GlobalJob:
+		mode["GlobalJob"] = true
 	}
 	return Object{
 		"Name": s.Name, "Labels": s.Labels, "Mode": mode, "TaskTemplate": taskTemplate(s.Task, s.Networks),

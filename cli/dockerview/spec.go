@@ -3,6 +3,7 @@ package dockerview
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -19,9 +20,12 @@ func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Ob
 			"Command": c.Entrypoint, "ReadOnly": c.ReadOnly, "Init": c.Init,
 			"Image": program, "Args": args, "Env": t.Env, "Dir": t.Dir, "User": t.User, "Hostname": t.Hostname,
 			"Labels": t.Labels, "StopSignal": t.StopSignal, "StopGracePeriod": int64(t.StopGracePeriod),
-			"Healthcheck": healthcheck(t.Health), "Mounts": t.Mounts, "Sysctls": t.Sysctls, "Ulimits": t.Ulimits,
+			"Healthcheck": healthcheck(t), "Mounts": each(t.Mounts, mount), "Sysctls": t.Sysctls, "Ulimits": t.Ulimits,
+			"Groups":        c.Groups,
 			"CapabilityAdd": t.Privileges.CapAdd, "CapabilityDrop": t.Privileges.CapDrop,
-			"TTY": t.TTY, "OpenStdin": t.Stdin, "OomScoreAdj": t.OOMScoreAdj,
+			"Secrets": secretRefs(t.Secrets, swarmnet.KindSecret),
+			"Configs": secretRefs(t.Secrets, swarmnet.KindConfig),
+			"TTY":     t.TTY, "OpenStdin": t.Stdin, "OomScoreAdj": t.OOMScoreAdj,
 			"Privileges": Object{"NoNewPrivileges": t.Privileges.NoNewPrivileges},
 			"Hosts":      each(t.Hosts, func(h swarmnet.HostEntry) string { return h.Addr.String() + " " + h.Name }),
 			"DNSConfig":  Object{"Nameservers": t.DNS.Servers, "Search": t.DNS.Search, "Options": t.DNS.Options},
@@ -31,6 +35,10 @@ func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Ob
 		},
 		"Placement": Object{
 			"Constraints": t.Placement.Constraints, "MaxReplicas": t.Placement.MaxPerNode,
+			"Platforms": each(t.Placement.Platforms, func(platform string) Object {
+				system, architecture, _ := strings.Cut(platform, "/")
+				return Object{"OS": system, "Architecture": architecture}
+			}),
 			"Preferences": each(t.Placement.Spread, func(key string) Object {
 				return Object{"Spread": Object{"SpreadDescriptor": key}}
 			}),
@@ -39,7 +47,37 @@ func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Ob
 			return Object{"Target": n.Network, "Aliases": n.Aliases}
 		}),
 		"Resources": t.Resources, "ForceUpdate": t.ForceUpdate,
+		"LogDriver": Object{"Name": "json-file", "Options": logOptions(c.Log)},
 	}
+}
+
+// mount returns a mount as it was asked for.
+func mount(m swarmnet.Mount) Object {
+	o := Object{"Type": m.Type, "Source": m.Source, "Target": m.Target, "ReadOnly": m.ReadOnly, "Tmpfs": m.Tmpfs}
+	if m.Propagation != "" || m.CreateSource {
+		o["BindOptions"] = Object{"Propagation": m.Propagation, "CreateMountpoint": m.CreateSource}
+	}
+	if m.NoCopy || m.Subpath != "" || m.Volume != nil {
+		v := *cmp.Or(m.Volume, &swarmnet.VolumeOptions{})
+		o["VolumeOptions"] = Object{
+			"NoCopy": m.NoCopy, "Subpath": m.Subpath, "Labels": v.Labels,
+			"DriverConfig": Object{"Name": "local", "Options": DriverOptions(v)},
+		}
+	}
+	return o
+}
+
+// DriverOptions returns the options of a volume as Docker's driver local has them.
+func DriverOptions(v swarmnet.VolumeOptions) map[string]string {
+	all := map[string]string{"type": v.Type, "device": v.Device, "o": v.Options}
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
+	return all
+}
+
+func logOptions(l swarmnet.LogLimits) map[string]string {
+	all := map[string]string{"max-size": fmt.Sprint(l.MaxSizeBytes), "max-file": fmt.Sprint(l.MaxFiles)}
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "0" })
+	return all
 }
 
 // config returns the part of a sandbox's spec that Docker takes to be independent of the host.
@@ -57,7 +95,7 @@ func config(s swarmnet.Sandbox) Object {
 		"Image": Image(t), "Cmd": container(t).Args, "Entrypoint": container(t).Entrypoint,
 		"Env": t.Env, "WorkingDir": t.Dir, "User": t.User, "Hostname": hostname,
 		"Labels": t.Labels, "Tty": t.TTY, "OpenStdin": t.Stdin, "ExposedPorts": exposed,
-		"Healthcheck": healthcheck(t.Health), "StopSignal": t.StopSignal,
+		"Healthcheck": healthcheck(t), "StopSignal": t.StopSignal,
 		"StopTimeout": int64(cmp.Or(t.StopGracePeriod, swarmnet.DefaultStopGracePeriod) / time.Second),
 	}
 }
@@ -83,7 +121,7 @@ func hostConfig(s swarmnet.SandboxSpec, networks Networks) Object {
 	case t.Restart.Condition == swarmnet.RestartOnFailure:
 		restart = "on-failure"
 	}
-	limits := t.Resources.Limits
+	limits, c := t.Resources.Limits, container(t)
 	return Object{
 		"NetworkMode": mode, "PortBindings": bindings(s.Ports), "AutoRemove": s.AutoRemove,
 		"RestartPolicy": Object{"Name": restart, "MaximumRetryCount": t.Restart.MaxAttempts},
@@ -92,7 +130,11 @@ func hostConfig(s swarmnet.SandboxSpec, networks Networks) Object {
 		"Memory":     limits.MemoryBytes, "NanoCpus": limits.NanoCPUs, "PidsLimit": limits.Pids,
 		"CapAdd": t.Privileges.CapAdd, "CapDrop": t.Privileges.CapDrop, "Sysctls": t.Sysctls, "Ulimits": t.Ulimits,
 		"OomScoreAdj": t.OOMScoreAdj, "SecurityOpt": securityOptions(t.Privileges), "Tmpfs": tmpfs(t.Mounts),
-		"ReadonlyRootfs": container(t).ReadOnly, "Init": container(t).Init,
+		"ReadonlyRootfs": c.ReadOnly, "Init": c.Init, "GroupAdd": c.Groups, "ShmSize": cmp.Or(c.ShmSizeBytes, 64<<20),
+		"LogConfig": Object{"Type": "json-file", "Config": logOptions(c.Log)}, "Mounts": each(t.Mounts, mount),
+		"Devices": each(c.Devices, func(d swarmnet.Device) Object {
+			return Object{"PathOnHost": d.Source, "PathInContainer": d.Target, "CgroupPermissions": d.Access}
+		}),
 	}
 }
 
@@ -153,11 +195,21 @@ func splitCommand(t swarmnet.TaskSpec) (program string, args []string) {
 	return t.Command[0], t.Command[1:]
 }
 
-func healthcheck(check *swarmnet.HealthCheck) any {
-	if check == nil {
+// healthcheck returns a task's own check, or its changes to that of the image.
+func healthcheck(t swarmnet.TaskSpec) any {
+	switch c := container(t).Check; {
+	case t.Health != nil:
+	case c.Off:
+		return Object{"Test": []string{"NONE"}}
+	case c == swarmnet.ImageCheck{}:
 		return nil
+	default:
+		return Object{
+			"Test": nil, "Interval": int64(c.Interval), "Timeout": int64(c.Timeout), "Retries": c.Retries,
+			"StartPeriod": int64(c.StartPeriod), "StartInterval": int64(c.StartInterval),
+		}
 	}
-	h := check.WithDefaults()
+	h := t.Health.WithDefaults()
 	test := append([]string{"CMD"}, h.Command...)
 	if h.TCPPort != 0 {
 		test = []string{"TCP", fmt.Sprint(h.TCPPort)}
@@ -167,6 +219,6 @@ func healthcheck(check *swarmnet.HealthCheck) any {
 	}
 	return Object{
 		"Test": test, "Interval": int64(h.Interval), "Timeout": int64(h.Timeout), "Retries": h.Retries,
-		"StartPeriod": int64(h.StartPeriod),
+		"StartPeriod": int64(h.StartPeriod), "StartInterval": int64(h.StartInterval),
 	}
 }

@@ -1,11 +1,13 @@
 package parse
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -55,62 +57,178 @@ func tmpfsOption(o *swarmnet.TmpfsOptions, option string) (err error) {
 	return nil
 }
 
-// Mount parses type=bind|volume|tmpfs,source=PATH,target=PATH,readonly. A field with a comma is quoted as in CSV.
+// Mount parses the value of --mount, with Docker's keys. A field with a comma is quoted as in CSV.
 func Mount(s string) (m swarmnet.Mount, err error) {
 	lines, err := csv.NewReader(strings.NewReader(s)).ReadAll()
 	if err != nil || len(lines) != 1 {
 		return m, errors.New("type=bind,source=PATH,target=PATH or type=tmpfs,target=PATH is wanted")
 	}
-	kind := ""
-	for _, field := range lines[0] {
-		switch key, value, given := strings.Cut(field, "="); key {
-		case "type":
-			kind = value
-		case "source", "src":
-			m.Source = path.Clean(value)
-		case "target", "destination", "dst":
-			m.Target = path.Clean(value)
-		case "readonly", "ro":
-			on, err := strconv.ParseBool(value)
-			if m.ReadOnly = on || !given; given && err != nil {
-				return m, fmt.Errorf("%s takes true or false", key)
-			}
-		case "tmpfs-size", "tmpfs-mode":
-			if err := tmpfsOption(&m.Tmpfs, strings.TrimPrefix(field, "tmpfs-")); err != nil {
-				return m, err
-			}
-		default:
-			return m, fmt.Errorf("%q is unknown: type, source, target, readonly, tmpfs-size and tmpfs-mode are known",
-				key)
+	m.Type = swarmnet.MountVolume
+	for i, field := range lines[0] {
+		err := mountField(&m, field)
+		if errors.Is(err, errUnknownKey) && slices.ContainsFunc(lines[0][:i], isVolumeOpt) { // it may be of a password
+			return m, fmt.Errorf(`field %d is unknown: quote a field with commas, as in "volume-opt=o=a,b"`, i+1)
+		}
+		if err != nil {
+			return m, err
 		}
 	}
-	switch kind {
-	case "bind":
-		m.Type = swarmnet.MountBind
-	case "volume", "":
-		m.Type = swarmnet.MountVolume
-		if path.IsAbs(m.Source) {
-			return m, errors.New("a path as the source needs type=bind")
-		}
-	case "tmpfs":
-	default:
-		return m, errors.New("type=bind, type=volume or type=tmpfs is wanted")
+	if m.Type == swarmnet.MountVolume && path.IsAbs(m.Source) {
+		return m, errors.New("a path as the source needs type=bind")
 	}
 	return m, m.Sample().Validate()
 }
 
-// Volume parses SOURCE:TARGET[:ro|rw]. A source that begins with a slash or a dot is a path. Others name a volume.
-func Volume(s string) (m swarmnet.Mount, err error) {
-	f := append(strings.Split(s, ":"), "rw")
-	if len(f) < 3 || len(f) > 4 || f[2] != "ro" && f[2] != "rw" {
-		return m, errors.New("VOLUME:PATH or /SOURCE:PATH is wanted, which :ro may follow")
+func isVolumeOpt(field string) bool { return strings.HasPrefix(field, "volume-opt") }
+
+// HideOptions returns the value of a flag without the options of a volume, because they may have a password.
+func HideOptions(s string) string {
+	if before, _, ok := strings.Cut(s, "volume-opt"); ok {
+		return before + "volume-opt…"
 	}
-	m = swarmnet.Mount{Type: swarmnet.MountVolume, Source: f[0], Target: path.Clean(f[1]), ReadOnly: f[2] == "ro"}
+	return s
+}
+
+var errUnknownKey = errors.New("is unknown: type, source, target, readonly, consistency, bind-propagation, " +
+	"bind-create-src, volume-driver, -opt, -label, -nocopy, -subpath, tmpfs-size and -mode are known")
+
+func mountField(m *swarmnet.Mount, field string) (err error) {
+	key, value, given := strings.Cut(field, "=")
+	isOn := func() (bool, error) {
+		on, err := strconv.ParseBool(value)
+		if given && err != nil {
+			return false, fmt.Errorf("%s takes true or false", key)
+		}
+		return on || !given, nil
+	}
+	switch key {
+	case "type":
+		kind := slices.Index([]string{"tmpfs", "bind", "volume"}, cmp.Or(value, "volume"))
+		if m.Type = swarmnet.MountType(kind); kind < 0 {
+			return errors.New("type=bind, type=volume or type=tmpfs is wanted")
+		}
+	case "source", "src":
+		m.Source = path.Clean(value)
+	case "target", "destination", "dst":
+		m.Target = path.Clean(value)
+	case "readonly", "ro":
+		m.ReadOnly, err = isOn()
+	case "consistency": // only Docker Desktop has several
+	case "bind-propagation":
+		m.Propagation = propagation(value)
+	case "bind-create-src":
+		m.CreateSource, err = isOn()
+	case "volume-nocopy":
+		m.NoCopy, err = isOn()
+	case "volume-subpath":
+		if m.Subpath = path.Clean(value); m.Subpath == "." {
+			m.Subpath = ""
+		}
+	case "volume-driver":
+		return VolumeDriver(value)
+	case "volume-opt":
+		m.Volume = cmp.Or(m.Volume, &swarmnet.VolumeOptions{})
+		return VolumeOption(m.Volume, value)
+	case "volume-label":
+		if m.Volume = cmp.Or(m.Volume, &swarmnet.VolumeOptions{}); m.Volume.Labels == nil {
+			m.Volume.Labels = map[string]string{}
+		}
+		name, text, _ := strings.Cut(value, "=")
+		m.Volume.Labels[name] = text
+	case "tmpfs-size", "tmpfs-mode":
+		return tmpfsOption(&m.Tmpfs, strings.TrimPrefix(field, "tmpfs-"))
+	default:
+		return fmt.Errorf("%q %w", key, errUnknownKey)
+	}
+	return err
+}
+
+// propagation leaves out the default, which older nodes have, too.
+func propagation(name string) string {
+	if name == swarmnet.Propagations()[0] {
+		return ""
+	}
+	return name
+}
+
+// VolumeDriver refuses all drivers but local.
+func VolumeDriver(name string) error {
+	if name != "local" {
+		return fmt.Errorf("volume driver %q does not exist: the driver local mounts NFS and CIFS, too", name)
+	}
+	return nil
+}
+
+// VolumeOption sets an option of the driver local, given as KEY=VALUE. Its error does not quote it.
+func VolumeOption(o *swarmnet.VolumeOptions, option string) error {
+	key, value, given := strings.Cut(option, "=")
+	field := map[string]*string{"type": &o.Type, "device": &o.Device, "o": &o.Options}[key]
+	if field == nil || !given {
+		return errors.New("the options of a volume are type=, device= and o=")
+	}
+	*field = value
+	return nil
+}
+
+// Volume parses [SOURCE:]TARGET[:OPTION,…]. A source that begins with a slash or a dot is a path. Others name a volume.
+func Volume(s string) (m swarmnet.Mount, err error) {
+	f := strings.Split(s, ":")
+	if len(f) > 3 || f[0] == "" {
+		return m, errors.New("VOLUME:PATH[:OPTIONS], /SOURCE:PATH[:OPTIONS] or PATH is wanted")
+	}
+	if len(f) == 1 {
+		f = []string{"", s}
+	}
+	m = swarmnet.Mount{Type: swarmnet.MountVolume, Source: f[0], Target: path.Clean(f[1])}
 	if strings.IndexAny(m.Source, "/.") == 0 {
 		m.Type = swarmnet.MountBind
 		if m.Source, err = filepath.Abs(m.Source); err != nil {
 			return m, err
 		}
 	}
+	options := strings.Split(append(f, "rw")[2], ",")
+	for _, option := range options {
+		switch {
+		case option == "ro" && slices.Contains(options, "rw"):
+			return m, errors.New("ro and rw exclude each other")
+		case option == "ro":
+			m.ReadOnly = true
+		case option == "nocopy":
+			m.NoCopy = true
+		case slices.Contains(swarmnet.Propagations(), option):
+			m.Propagation = propagation(option)
+		case !slices.Contains([]string{"rw", "z", "Z", "cached", "delegated", "consistent"}, option):
+			return m, fmt.Errorf("option %q is unknown: ro, rw, nocopy, z, Z, cached, delegated, consistent and "+
+				"propagations such as rslave are known", option)
+		}
+	}
 	return m, m.Sample().Validate()
+}
+
+// Device parses SOURCE[:TARGET][:ACCESS].
+func Device(s string) (swarmnet.Device, error) {
+	f := strings.Split(s, ":")
+	d := swarmnet.Device{Source: path.Clean(f[0]), Access: "rwm"}
+	if last := f[len(f)-1]; len(f) > 1 && !path.IsAbs(last) {
+		d.Access, f = last, f[:len(f)-1]
+	}
+	if d.Target = path.Clean(f[len(f)-1]); len(f) > 2 {
+		return d, errors.New("/dev/NAME[:PATH][:rwm] is wanted")
+	}
+	return d, d.Validate()
+}
+
+// LogOption sets max-size=SIZE or max-file=NUMBER.
+func LogOption(l *swarmnet.LogLimits, option string) (err error) {
+	switch key, value, _ := strings.Cut(option, "="); key {
+	case "max-size":
+		l.MaxSizeBytes, err = Bytes(value)
+	case "max-file":
+		if l.MaxFiles, err = number(value); err != nil {
+			err = errors.New("a number of files is wanted")
+		}
+	default:
+		return errors.New("max-size=SIZE or max-file=NUMBER is wanted")
+	}
+	return cmp.Or(err, l.Validate())
 }

@@ -102,11 +102,12 @@ func NoNewPrivileges(s string) (bool, error) {
 	return on || !given, nil
 }
 
-// Spread parses a placement preference, spread=KEY, and returns the key.
+// Spread parses a placement preference, spread=KEY, and returns the key to store. That is empty if the preference
+// changes nothing.
 func Spread(s string) (string, error) {
 	key, ok := strings.CutPrefix(s, "spread=")
 	if !ok {
 		return "", errors.New("spread=node.labels.NAME is wanted")
 	}
-	return key, nil
+	return swarmnet.SpreadKey(key)
 }

@@ -12,6 +12,7 @@ import (
 type Lookups struct {
 	Images, Services, Signals        cobra.CompletionFunc
 	ServiceNetworks, SandboxNetworks cobra.CompletionFunc
+	Secrets, Configs                 cobra.CompletionFunc
 	Allowed                          cobra.CompletionFunc // the sources in a service's policy
 }
 

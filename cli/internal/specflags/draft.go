@@ -74,8 +74,13 @@ func (d *draft) finishContainer(f *Flags) error {
 }
 
 func (d *draft) finishHealth(f *Flags) error {
-	t, h := &d.spec.Task, d.health
+	t, h, ofImage := &d.spec.Task, d.health, &d.container.Check
 	kinds, settings := f.givenOf(healthKind), f.givenOf(healthSetting)
+	if f.Changed("no-healthcheck") && !d.noHealth {
+		ofImage.Off = false
+	} else if d.noHealth || len(kinds) > 0 {
+		*ofImage = swarmnet.ImageCheck{Off: d.noHealth}
+	}
 	switch all := slices.Concat(settings, kinds); {
 	case d.noHealth && len(all) > 0:
 		return fmt.Errorf("--no-healthcheck and --%s exclude each other", all[0])
@@ -97,13 +102,33 @@ func (d *draft) finishHealth(f *Flags) error {
 		if err != nil || (swarmnet.HealthCheck{TCPPort: h.TCPPort, HTTPPath: h.HTTPPath}).Validate() != nil {
 			return fmt.Errorf("--health-http %q: a port and a path such as 80/healthz are wanted", d.healthHTTP)
 		}
-	case t.Health == nil:
+	case t.Health == nil && d.container.Image == "":
 		return fmt.Errorf("--%s goes with --health-cmd, --health-tcp or --health-http", settings[0])
+	case t.Health == nil:
+		return d.changeImageCheck(f)
 	}
 	if h.Interval <= 0 || h.Timeout <= 0 {
 		return errors.New("--health-interval and --health-timeout must be above 0")
 	}
 	t.Health = &h
+	return nil
+}
+
+// changeImageCheck applies the settings of a health check to that of the image.
+func (d *draft) changeImageCheck(f *Flags) error {
+	c, h := &d.container.Check, d.health
+	if c.Off = false; h.Interval < 0 || h.Timeout < 0 {
+		return errors.New("--health-interval and --health-timeout cannot be negative")
+	}
+	for name, set := range map[string]func(){
+		"interval": func() { c.Interval = h.Interval }, "timeout": func() { c.Timeout = h.Timeout },
+		"retries": func() { c.Retries = h.Retries }, "start-period": func() { c.StartPeriod = h.StartPeriod },
+		"start-interval": func() { c.StartInterval = h.StartInterval },
+	} {
+		if f.Changed("health-" + name) {
+			set()
+		}
+	}
 	return nil
 }
 

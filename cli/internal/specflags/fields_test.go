@@ -20,9 +20,13 @@ const (
 	onlyServices  = "only services have it"
 	notInDocker   = "Docker has no such field"
 	forManagers   = "the managers act on it"
+	byOps         = "internal/ops sets it"
 )
 
 var withoutFlag = exceptions{
+	"Task.Secrets.Version":      "the managers choose it",
+	"Task.Placement.Platforms":  byOps,
+	"Task.Templates":            byOps,
 	"Task.Stdin":                onlySandboxes,
 	"Task.TTY":                  onlySandboxes,
 	"Task.Health.ReportOnly":    onlySandboxes,
@@ -36,20 +40,25 @@ var (
 )
 
 var notInServiceView = exceptions{
-	"KeepAddresses":             notInDocker,
-	"Task.NodeLoss":             notInDocker,
-	"AllowFrom":                 notInDocker,
-	"Task.Container.Pull":       notInDocker,
-	"Task.Health.ReportOnly":    onlySandboxes,
-	"Networks.EndpointSettings": onlySandboxes,
-	"Ports.PublishedTo":         onlySandboxes,
-	"Ports.HostIP":              notInDocker,
+	"KeepAddresses":               notInDocker,
+	"Task.NodeLoss":               notInDocker,
+	"AllowFrom":                   notInDocker,
+	"Task.Container.Pull":         notInDocker,
+	"Task.Templates":              notInDocker,
+	"Task.Container.Devices":      notInDocker,
+	"Task.Container.ShmSizeBytes": notInDocker,
+	"Task.Health.ReportOnly":      onlySandboxes,
+	"Networks.EndpointSettings":   onlySandboxes,
+	"Ports.PublishedTo":           onlySandboxes,
+	"Ports.HostIP":                notInDocker,
 }
 
 var notInContainerView = exceptions{
 	"Task.Container.Pull":         notInDocker,
 	"Task.Health.ReportOnly":      "it is set for every sandbox",
 	"Task.ForceUpdate":            onlyServices,
+	"Task.Templates":              onlyServices,
+	"Task.Secrets":                onlyServices,
 	"Task.Placement":              onlyServices,
 	"Task.Resources.Reservations": onlyServices,
 	"Task.NodeLoss":               onlyServices,
@@ -58,8 +67,10 @@ var notInContainerView = exceptions{
 }
 
 var notForAgents = exceptions{
+	"Task.Secrets.Version":        "internal/secrets finds the content by it",
 	"Task.ForceUpdate":            forManagers,
 	"Task.Placement":              forManagers,
+	"Task.Templates":              forManagers,
 	"Task.Resources.Reservations": forManagers,
 	"Task.Restart.Window":         forManagers,
 	"Task.NodeLoss.Action":        forManagers,
@@ -70,7 +81,9 @@ var notForAgents = exceptions{
 // samples are tried as the value of every flag. A flag with a syntax of its own needs one here.
 var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill nofile=1:2 80/path net,alias=a
 	no-new-privileges spread=node.labels.a /a:size=1m,mode=7,uid=1,gid=1,exec,ro type=bind,source=/a,target=/b
-	name=a,published=1,target=2,protocol=udp,mode=host,ip=192.0.2.7`)
+	name=a,published=1,target=2,protocol=udp,mode=host,ip=192.0.2.7 /a:/b:r max-size=1m max-file=3
+	src=a,dst=/b,volume-nocopy,volume-subpath=c,volume-label=d,volume-opt=type=e,volume-opt=device=f,volume-opt=o=g
+	type=bind,src=/a,dst=/b,bind-propagation=rslave,bind-create-src a,uid=1,gid=1,mode=7 a,env=B`)
 
 // No field of a service's spec is forgotten on its way from the command line to the node, or back.
 func TestEveryFieldOfAServiceSpec(t *testing.T) {
@@ -114,6 +127,9 @@ func showsIn(t *testing.T, view func(swarmnet.ServiceSpec) any) func(leaf) bool 
 			return string(b)
 		}
 		field := l.reach(&s)
+		if l.path == "MaxConcurrent" {
+			s.Mode = swarmnet.ReplicatedJob
+		}
 		before := text()
 		fill(t, field)
 		return text() != before
@@ -149,6 +165,7 @@ func setByFlags(t *testing.T, command Command) map[string]bool {
 		}
 	}
 	alone, prepared := from(), from("--image=a", "--health-tcp=1") // some flags need these
+	ofImage := from("--image=a")
 	alone(nil, "program")
 	prepared(nil, "argument")
 	f, rows := Add(&cobra.Command{}, command, Lookups{}), newDraft(&swarmnet.ServiceSpec{}).table(Lookups{})
@@ -162,6 +179,7 @@ func setByFlags(t *testing.T, command Command) map[string]bool {
 				try = alone
 			}
 			try([]string{"--" + fl.name + "=" + sample})
+			ofImage([]string{"--" + fl.name + "=" + sample})
 		}
 	}
 	return set

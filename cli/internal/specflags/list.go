@@ -157,15 +157,42 @@ func hosts(field *[]swarmnet.HostEntry) value {
 	}))
 }
 
+// constraints are stored in swarmnet's spelling, and removed by any.
 func constraints(field *[]string) value {
 	had := slices.Clone(*field)
-	add := appendAll(field, func(args []string) ([]string, error) { return args, nil })
-	return list(add, each(func(arg string) error {
-		if !slices.Contains(had, arg) {
+	spelled := func(text string) string {
+		if c, err := swarmnet.ParseConstraint(text); err == nil {
+			return c.String()
+		}
+		return text // the validation of the spec tells the reason
+	}
+	return list(each(func(arg string) error {
+		*field = append(*field, spelled(arg))
+		return nil
+	}), each(func(arg string) error {
+		same := func(c string) bool { return spelled(c) == spelled(arg) }
+		if !slices.ContainsFunc(had, same) {
 			return fmt.Errorf("the service has no such constraint, it has %q", had)
 		}
-		drop(field, func(c string) bool { return c == arg })
+		drop(field, same)
 		return nil
+	}))
+}
+
+// preferences leaves out those that change nothing.
+func preferences(field *[]string) value {
+	return list(each(func(arg string) error {
+		key, err := parse.Spread(arg)
+		if key != "" && !slices.Contains(*field, key) {
+			*field = append(*field, key)
+		}
+		return err
+	}), each(func(arg string) error {
+		key, err := parse.Spread(strings.TrimSpace(arg))
+		if err == nil && key != "" && !drop(field, func(k string) bool { return k == key }) {
+			return errNoEntry
+		}
+		return err
 	}))
 }
 

@@ -51,7 +51,7 @@ const (
 	external      group = iota + 1 // they also apply to a service without tasks of its own
 	needsImage                     // they are refused for a program of the host
 	healthKind                     // they exclude each other
-	healthSetting                  // they need a health check
+	healthSetting                  // they need a health check, or change that of the image
 )
 
 // flag is a row as one command has it.

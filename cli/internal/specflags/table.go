@@ -1,6 +1,7 @@
 package specflags
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -14,7 +15,7 @@ import (
 // text, a word in backticks becomes the name of the value.
 func (d *draft) table(l Lookups) []row {
 	return slices.Concat(d.serviceRows(l), d.networkRows(l), d.processRows(l), d.containerRows(l), d.healthRows(),
-		d.resourceRows(), d.confinementRows(), d.restartRows(), d.placementRows(),
+		d.resourceRows(), d.confinementRows(), d.restartRows(), d.placementRows(), d.secretRows(l),
 		rolloutRows("update", &d.spec.Update), rolloutRows("rollback", &d.spec.Rollback))
 }
 
@@ -139,6 +140,15 @@ func (d *draft) containerRows(l Lookups) []row {
 		return ref.String(), nil
 	}
 	program := func(name string) ([]string, error) { return []string{name}, nil }
+	groups := keyed(&c.Groups, func(name string) (string, error) { return name, nil }, strings.Clone, strings.Clone)
+	devices := keyed(&c.Devices, parse.Device, func(d swarmnet.Device) string { return d.Target }, path.Clean)
+	logOptions := each(func(option string) error { return parse.LogOption(&c.Log, option) })
+	logDriver := func(name string) (string, error) {
+		if name != "json-file" && name != "local" {
+			return "", errors.New("a node keeps the output in files: json-file or local is wanted")
+		}
+		return name, nil
+	}
 	return []row{
 		{run: "image", service: "image", value: converted(&c.Image, image), complete: l.Images,
 			help: "run in a container of this image, on containerd; COMMAND is then optional"},
@@ -150,6 +160,19 @@ func (d *draft) containerRows(l Lookups) []row {
 			help: "refuse writes to the image's files"},
 		{run: "init", service: "init", value: plain(&c.Init),
 			help: "reap ended child processes; without --image this is always done"},
+		{run: "group-add", service: "group", value: groups, group: needsImage,
+			help:   "further group of the process, as NAME or GID; repeatable",
+			rmHelp: "group to remove; repeatable"},
+		{run: "device", service: "device", value: devices, group: needsImage, complete: files, completeRm: files,
+			help:   "device of the node: /dev/NAME[:PATH][:rwm]; repeatable",
+			rmHelp: "PATH in the container of a device to remove; repeatable"},
+		{run: "shm-size", service: "shm-size", value: parsed(&c.ShmSizeBytes, parse.Bytes), group: needsImage,
+			help: "`size` of /dev/shm; 0: 64m"},
+		{run: "log-driver", service: "log-driver", value: parsed(new(string), logDriver), group: needsImage,
+			complete: oneOf("json-file", "local"), help: "json-file or local; accepted as in Docker"},
+		{run: "log-opt", service: "log-opt", value: custom(nil, logOptions), group: needsImage,
+			complete: begins("max-size=", "max-file="),
+			help:     "max-size=SIZE of a file with output (default 1m), or max-file=NUMBER (default 2); repeatable"},
 		{service: "no-resolve-image", value: plain(new(bool)), group: needsImage, // see ResolvesImage
 			help: "do not tie the image's tag to its current digest"},
 	}
@@ -172,7 +195,10 @@ func (d *draft) healthRows() []row {
 			help: "number of failed checks in a row that make a task unhealthy"},
 		{run: "health-start-period", service: "health-start-period", value: duration(&h.StartPeriod),
 			group: healthSetting, help: "time after the start during which failed checks do not count"},
-		{run: "no-healthcheck", service: "no-healthcheck", value: plain(&d.noHealth), help: "have no health check"},
+		{run: "health-start-interval", service: "health-start-interval", value: duration(&h.StartInterval),
+			group: healthSetting, help: "time between two checks in the start period; 0: it grows from 0.1s to 5s"},
+		{run: "no-healthcheck", service: "no-healthcheck", value: plain(&d.noHealth),
+			help: "have no health check, not even the image's"},
 	}
 }
 
@@ -227,10 +253,11 @@ func (d *draft) confinementRows() []row {
 		{run: "tmpfs", service: "tmpfs", value: mounts(parse.Tmpfs), complete: dirs,
 			help: "private directory in memory: PATH[:size=,mode=,uid=,gid=,exec,ro]; repeatable"},
 		{run: "volume,v", service: "volume,v", only: Create, value: mounts(parse.Volume), complete: files,
-			help: "VOLUME:PATH[:ro] with --image, or /SOURCE:PATH[:ro] to bind; repeatable"},
+			help: "[VOLUME:]PATH[:ro,nocopy] with --image, or /SOURCE:PATH[:ro,rslave] to bind; repeatable"},
 		{run: "mount", service: "mount", value: mounts(parse.Mount),
 			complete: begins("type=bind,source=", "type=volume,source=", "type=tmpfs,target="), completeRm: dirs,
-			help:   "type=bind|volume,source=PATH|NAME,target=PATH[,readonly] or type=tmpfs,target=PATH; repeatable",
+			help: "type=bind|volume|tmpfs[,source=PATH|NAME],target=PATH[,readonly], with Docker's volume-opt, " +
+				"volume-label, volume-nocopy, volume-subpath and bind-propagation; repeatable",
 			rmHelp: "target PATH of a mount or tmpfs to remove; repeatable"},
 	}
 }
@@ -253,14 +280,13 @@ func (d *draft) restartRows() []row {
 
 func (d *draft) placementRows() []row {
 	p, loss := &d.spec.Task.Placement, &d.spec.Task.NodeLoss
-	spread := keyed(&p.Spread, parse.Spread, func(key string) string { return "spread=" + key }, strings.TrimSpace)
 	return []row{
 		{service: "constraint", value: constraints(&p.Constraints),
 			complete:   begins("node.id==", "node.hostname==", "node.role==", "node.labels."),
 			help:       "condition on the nodes for tasks, such as node.labels.zone==a; repeatable",
 			updateHelp: "constraint to add; repeatable",
 			rmHelp:     "constraint to remove; repeatable"},
-		{service: "placement-pref", value: spread,
+		{service: "placement-pref", value: preferences(&p.Spread),
 			complete: begins("spread=node.labels."), completeRm: begins("spread=node.labels."),
 			help:   "spread=node.labels.NAME: spread the tasks evenly over the values of a label; repeatable",
 			rmHelp: "placement preference to remove; repeatable"},

@@ -92,7 +92,7 @@ func badValue(flag, given string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("--%s %q: %w", flag, given, err)
+	return fmt.Errorf("--%s %q: %w", flag, parse.HideOptions(given), err)
 }
 
 // enum sets a field to one of the values of an enumeration. The shell completes their names.
