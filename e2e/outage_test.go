@@ -23,6 +23,12 @@ import (
 // script /start as its command. It runs as the user web, who owns /data.
 func programImage(t *testing.T, name, script string, paths ...string) string {
 	t.Helper()
+	return programImageWith(t, map[string]any{}, name, script, paths...)
+}
+
+// programImageWith is programImage with further settings, such as Volumes.
+func programImageWith(t *testing.T, config map[string]any, name, script string, paths ...string) string {
+	t.Helper()
 	files := []labimage.File{
 		{Name: "data/", Mode: 0o700, Owner: 1000}, {Name: "start", Mode: 0o755, Data: []byte(script)},
 	}
@@ -35,7 +41,7 @@ func programImage(t *testing.T, name, script string, paths ...string) string {
 			}
 			data, err := os.ReadFile(path)
 			has[path], files = true, append(files, labimage.File{Name: path[1:], Mode: 0o755, Data: data})
-			if strings.Contains(path, "/bin/") {
+			if strings.Contains(path, "bin/") {
 				needed, _ := exec.Command("ldd", path).Output() // it fails for a static program
 				for _, m := range library.FindAllSubmatch(needed, -1) {
 					paths = append(paths, string(m[1]))
@@ -47,7 +53,7 @@ func programImage(t *testing.T, name, script string, paths ...string) string {
 			t.Fatal(err)
 		}
 	}
-	config := map[string]any{"Cmd": []string{"sh", "/start"}, "Env": []string{"PATH=/bin:/usr/bin"}, "User": "web"}
+	config["Cmd"], config["Env"], config["User"] = []string{"sh", "/start"}, []string{"PATH=/bin:/usr/bin"}, "web"
 	return imageArchive(t, name, labimage.New(config, busyboxLayer(t), files))
 }
 
