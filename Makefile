@@ -30,7 +30,7 @@ KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func 
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
-.PHONY: e2e-containers e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
+.PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: race-program release-program verify apidiff proto fmt clean
 all: build
 

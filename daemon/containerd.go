@@ -50,6 +50,9 @@ func removeImages(ctx context.Context, e *containerd.Engine) error {
 	if e.Version() == "" {
 		return nil
 	}
+	if err := e.RemoveDownloads(ctx); err != nil {
+		return err
+	}
 	for {
 		all, err := e.Images(ctx)
 		if err != nil || len(all) == 0 {
