@@ -51,8 +51,8 @@ func dockerHint(cmd *cobra.Command, word string) string {
 		return "use `swarmnet kill -s STOP`"
 	case "unpause", "container unpause":
 		return "use `swarmnet kill -s CONT`"
-	case "volume create":
-		return "the first container that mounts a volume creates it"
+	case "volume prune":
+		return "`swarmnet volume ls -q -f dangling=true` lists the unused ones for `swarmnet volume rm`"
 	case "stack":
 		return "there are no stacks: see `swarmnet service create`"
 	}
