@@ -53,8 +53,6 @@ func dockerHint(cmd *cobra.Command, word string) string {
 		return "use `swarmnet kill -s CONT`"
 	case "volume prune":
 		return "`swarmnet volume ls -q -f dangling=true` lists the unused ones for `swarmnet volume rm`"
-	case "stack":
-		return "there are no stacks: see `swarmnet service create`"
 	}
 	return ""
 }
