@@ -123,9 +123,19 @@ e2e-containers: build $(CNI)/stamp
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
-e2e-databases: build
-	.ci/install $(ENGINES) postgresql etcd-server etcd-client redis-server redis-tools
+e2e-databases: build $(RELEASE)
+	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools
 	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
+
+# swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
+CONTAINERD := $(CURDIR)/.cache/containerd
+e2e-containerd2: build $(RELEASE) $(CONTAINERD)/stamp
+	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
+	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
+	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers' ./e2e $(REPORT)
+$(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
+	cd tools/containerd && $(GO) build -tags no_btrfs,no_cri,no_devmapper,no_zfs -ldflags '-s -w' -o $(CONTAINERD)/ tool
+	touch $@
 
 # Debian 12 has no nerdctl, and its build takes minutes. So its test has a target of its own.
 e2e-nerdctl: build
