@@ -31,7 +31,7 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
-.PHONY: race-program release-program verify apidiff proto fmt clean
+.PHONY: test-oracles race-program release-program verify apidiff proto fmt clean
 all: build
 
 include deploy/release.mk
@@ -72,6 +72,10 @@ SEEDED := ./gossip ./internal/testing/simulation ./agent ./agent/local ./agent/l
 test-seeds:
 	$(TEST) -skip '^TestKernel' $(SEEDED) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
+
+# Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
+test-oracles:
+	cd internal/compose/oracle && $(TEST) -mod=mod .
 
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./manager/dispatcher
@@ -118,7 +122,7 @@ e2e-slow: build $(CNI)/stamp $(OLD) $(NODEJS)
 ENGINES := busybox-static containerd docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp
-	.ci/install $(ENGINES) postgresql
+	.ci/install $(ENGINES) postgresql redis-server redis-tools
 	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.

@@ -74,12 +74,12 @@ func (c Client) Login(ctx context.Context, container *swarmnet.Container) (swarm
 
 // serviceLogin is Login for a request to the managers, which must be new enough to store it.
 func (c Client) serviceLogin(ctx context.Context, control pb.ControlClient, container *swarmnet.Container,
-) (*pb.ServiceLogin, error) {
+) (*pb.RegistryLogin, error) {
 	l, err := c.Login(ctx, container)
 	if err != nil || l == (swarmnet.Login{}) {
 		return nil, err
 	}
-	return wire.ServiceLoginToProto(l), CheckClusterLevel(ctx, control, swarmnet.SecretLevel)
+	return wire.LoginToProto(l), CheckClusterLevel(ctx, control, swarmnet.SecretLevel)
 }
 
 // StoreLogin gives a service the Login for the image of a container, if there is one. It replaces no task.

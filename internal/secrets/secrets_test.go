@@ -92,7 +92,7 @@ func FuzzTemplate(f *testing.F) {
 func TestATaskWaitsForItsVersionsAndItsLogin(t *testing.T) {
 	task := swarmnet.Task{Service: "s"}
 	task.Spec.Container = &swarmnet.Container{Image: "r.example/app"}
-	data := wire.LoginData(&pb.ServiceLogin{Registry: "r.example", Password: planted})
+	data := wire.LoginData(&pb.RegistryLogin{Registry: "r.example", Password: planted})
 	login := stored(swarmnet.KindLogin, "s/r.example", string(data), false)
 	if g := For(task, set{"l": login}); g.Missing || g.Login.Password != planted {
 		t.Errorf("with its login: %+v", g)

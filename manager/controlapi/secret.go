@@ -198,7 +198,7 @@ func (s *Server) SetServiceLogin(ctx context.Context, req *pb.SetServiceLoginReq
 }
 
 // putLogin returns the command that stores a service's login.
-func putLogin(service swarmnet.ServiceID, m *pb.ServiceLogin) (state.Command, error) {
+func putLogin(service swarmnet.ServiceID, m *pb.RegistryLogin) (state.Command, error) {
 	if ref, err := swarmnet.ParseImage(m.GetRegistry() + "/image"); err != nil || ref.Registry != m.GetRegistry() {
 		return nil, status.Error(codes.InvalidArgument, "a login needs a registry such as docker.io or HOST:PORT")
 	}

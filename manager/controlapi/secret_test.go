@@ -277,8 +277,8 @@ func TestContentsAreBounded(t *testing.T) {
 
 func TestOnlyTheNodeThatStartsATaskGetsItsSecretAndLogin(t *testing.T) {
 	c := newSecretCluster(t, 4)
-	login := func(password string) *pb.ServiceLogin {
-		return &pb.ServiceLogin{Registry: "r.example", Username: "ann", Password: password}
+	login := func(password string) *pb.RegistryLogin {
+		return &pb.RegistryLogin{Registry: "r.example", Username: "ann", Password: password}
 	}
 	c.put("planted-secret", "CREATED", &pb.PutSecretRequest{})
 	c.wants("")(c.create("web", func(r *pb.CreateServiceRequest) { r.Login = login("planted-login") }))

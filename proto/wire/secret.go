@@ -74,19 +74,9 @@ func LoginFromProto(m *pb.RegistryLogin) swarmnet.Login {
 	}
 }
 
-// ServiceLoginToProto converts a login. It returns nil for the zero value.
-func ServiceLoginToProto(l swarmnet.Login) *pb.ServiceLogin {
-	return unlessZero(l, &pb.ServiceLogin{
-		Registry: l.Registry, Username: l.Username, Password: l.Password, IdentityToken: l.IdentityToken,
-	})
-}
-
 // LoginData returns the content of the version that stores a login.
-func LoginData(m *pb.ServiceLogin) []byte {
-	data, _ := json.Marshal(swarmnet.Login{ // texts cannot fail
-		Registry: m.GetRegistry(), Username: m.GetUsername(), Password: m.GetPassword(),
-		IdentityToken: m.GetIdentityToken(),
-	})
+func LoginData(m *pb.RegistryLogin) []byte {
+	data, _ := json.Marshal(LoginFromProto(m)) // texts cannot fail
 	return data
 }
 

@@ -1404,7 +1404,7 @@ type CreateServiceRequest struct {
 	// Settings of the service.
 	Spec *ServiceSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	// Login for the registry of its image, as in SetServiceLogin. Absent: each node uses its own.
-	Login         *ServiceLogin `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"`
+	Login         *RegistryLogin `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1446,7 +1446,7 @@ func (x *CreateServiceRequest) GetSpec() *ServiceSpec {
 	return nil
 }
 
-func (x *CreateServiceRequest) GetLogin() *ServiceLogin {
+func (x *CreateServiceRequest) GetLogin() *RegistryLogin {
 	if x != nil {
 		return x.Login
 	}
@@ -2778,10 +2778,10 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\bnetworks\x18\x01 \x03(\v2\x14.swarmnet.v1.NetworkR\bnetworks\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x17\n" +
-	"\x15RemoveNetworkResponse\"u\n" +
+	"\x15RemoveNetworkResponse\"v\n" +
 	"\x14CreateServiceRequest\x12,\n" +
-	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12/\n" +
-	"\x05login\x18\x02 \x01(\v2\x19.swarmnet.v1.ServiceLoginR\x05login\"\xad\x01\n" +
+	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x120\n" +
+	"\x05login\x18\x02 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\xad\x01\n" +
 	"\x14UpdateServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
@@ -2985,7 +2985,7 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*NetworkSpec)(nil),               // 50: swarmnet.v1.NetworkSpec
 	(*Network)(nil),                   // 51: swarmnet.v1.Network
 	(*ServiceSpec)(nil),               // 52: swarmnet.v1.ServiceSpec
-	(*ServiceLogin)(nil),              // 53: swarmnet.v1.ServiceLogin
+	(*RegistryLogin)(nil),             // 53: swarmnet.v1.RegistryLogin
 	(ServiceMode)(0),                  // 54: swarmnet.v1.ServiceMode
 	(*timestamppb.Timestamp)(nil),     // 55: google.protobuf.Timestamp
 	(DesiredState)(0),                 // 56: swarmnet.v1.DesiredState
@@ -3027,7 +3027,7 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	50, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
 	51, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
 	52, // 19: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	53, // 20: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.ServiceLogin
+	53, // 20: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
 	52, // 21: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
 	42, // 22: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
 	54, // 23: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode

@@ -223,79 +223,6 @@ func (x *ImageRequest) GetLogin() *RegistryLogin {
 	return nil
 }
 
-// RegistryLogin has a user's credentials for one registry.
-type RegistryLogin struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// HOST or HOST:PORT, as in the names of images.
-	Registry string `protobuf:"bytes,1,opt,name=registry,proto3" json:"registry,omitempty"`
-	// Name of the user.
-	Username string `protobuf:"bytes,2,opt,name=username,proto3" json:"username,omitempty"`
-	// Password or access token.
-	Password string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
-	// OAuth token in place of name and password.
-	IdentityToken string `protobuf:"bytes,4,opt,name=identity_token,json=identityToken,proto3" json:"identity_token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RegistryLogin) Reset() {
-	*x = RegistryLogin{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RegistryLogin) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RegistryLogin) ProtoMessage() {}
-
-func (x *RegistryLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RegistryLogin.ProtoReflect.Descriptor instead.
-func (*RegistryLogin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *RegistryLogin) GetRegistry() string {
-	if x != nil {
-		return x.Registry
-	}
-	return ""
-}
-
-func (x *RegistryLogin) GetUsername() string {
-	if x != nil {
-		return x.Username
-	}
-	return ""
-}
-
-func (x *RegistryLogin) GetPassword() string {
-	if x != nil {
-		return x.Password
-	}
-	return ""
-}
-
-func (x *RegistryLogin) GetIdentityToken() string {
-	if x != nil {
-		return x.IdentityToken
-	}
-	return ""
-}
-
 // ResolveImageResponse has the digest for a tag.
 type ResolveImageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -311,7 +238,7 @@ type ResolveImageResponse struct {
 
 func (x *ResolveImageResponse) Reset() {
 	*x = ResolveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +250,7 @@ func (x *ResolveImageResponse) String() string {
 func (*ResolveImageResponse) ProtoMessage() {}
 
 func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +263,7 @@ func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveImageResponse.ProtoReflect.Descriptor instead.
 func (*ResolveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ResolveImageResponse) GetDigest() string {
@@ -375,7 +302,7 @@ type PullProgress struct {
 
 func (x *PullProgress) Reset() {
 	*x = PullProgress{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -387,7 +314,7 @@ func (x *PullProgress) String() string {
 func (*PullProgress) ProtoMessage() {}
 
 func (x *PullProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -400,7 +327,7 @@ func (x *PullProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullProgress.ProtoReflect.Descriptor instead.
 func (*PullProgress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PullProgress) GetDone() int64 {
@@ -435,7 +362,7 @@ type LoadImagesRequest struct {
 
 func (x *LoadImagesRequest) Reset() {
 	*x = LoadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +374,7 @@ func (x *LoadImagesRequest) String() string {
 func (*LoadImagesRequest) ProtoMessage() {}
 
 func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +387,7 @@ func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadImagesRequest.ProtoReflect.Descriptor instead.
 func (*LoadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LoadImagesRequest) GetData() []byte {
@@ -479,7 +406,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +418,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +431,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
 }
 
 // ImageList has images.
@@ -518,7 +445,7 @@ type ImageList struct {
 
 func (x *ImageList) Reset() {
 	*x = ImageList{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +457,7 @@ func (x *ImageList) String() string {
 func (*ImageList) ProtoMessage() {}
 
 func (x *ImageList) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +470,7 @@ func (x *ImageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageList.ProtoReflect.Descriptor instead.
 func (*ImageList) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ImageList) GetImages() []*Image {
@@ -566,7 +493,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +505,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +518,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RemoveImageRequest) GetRef() string {
@@ -617,7 +544,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -629,7 +556,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -642,7 +569,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
 }
 
 // PruneImagesRequest chooses among the images that nothing needs.
@@ -658,7 +585,7 @@ type PruneImagesRequest struct {
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +597,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +610,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PruneImagesRequest) GetAll() bool {
@@ -713,7 +640,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +652,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +665,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CreateVolumeRequest) GetName() string {
@@ -764,7 +691,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +703,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +716,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
 }
 
 // Volume is a named directory of a node for containers.
@@ -809,7 +736,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +748,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +761,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Volume) GetName() string {
@@ -874,7 +801,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +813,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +826,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
 }
 
 // ListVolumesResponse has volumes.
@@ -913,7 +840,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +852,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +865,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -957,7 +884,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +896,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,14 +909,14 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\"\x1f\n" +
+	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"\x1f\n" +
 	"\tImageKeys\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\tR\x04keys\"\xc0\x01\n" +
 	"\x05Image\x12\x1e\n" +
@@ -1004,12 +931,7 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\fImageRequest\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x120\n" +
-	"\x05login\x18\x03 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\x96\x01\n" +
-	"\rRegistryLogin\x12\x1a\n" +
-	"\bregistry\x18\x01 \x01(\tR\bregistry\x12\x1a\n" +
-	"\busername\x18\x02 \x01(\tR\busername\x12 \n" +
-	"\bpassword\x18\x03 \x01(\tB\x04ص\x18\x01R\bpassword\x12+\n" +
-	"\x0eidentity_token\x18\x04 \x01(\tB\x04ص\x18\x01R\ridentityToken\"f\n" +
+	"\x05login\x18\x03 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"f\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12\x1c\n" +
@@ -1070,60 +992,60 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
 	(*ImageRequest)(nil),          // 2: swarmnet.v1.ImageRequest
-	(*RegistryLogin)(nil),         // 3: swarmnet.v1.RegistryLogin
-	(*ResolveImageResponse)(nil),  // 4: swarmnet.v1.ResolveImageResponse
-	(*PullProgress)(nil),          // 5: swarmnet.v1.PullProgress
-	(*LoadImagesRequest)(nil),     // 6: swarmnet.v1.LoadImagesRequest
-	(*ListImagesRequest)(nil),     // 7: swarmnet.v1.ListImagesRequest
-	(*ImageList)(nil),             // 8: swarmnet.v1.ImageList
-	(*RemoveImageRequest)(nil),    // 9: swarmnet.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 10: swarmnet.v1.RemoveImageResponse
-	(*PruneImagesRequest)(nil),    // 11: swarmnet.v1.PruneImagesRequest
-	(*CreateVolumeRequest)(nil),   // 12: swarmnet.v1.CreateVolumeRequest
-	(*CreateVolumeResponse)(nil),  // 13: swarmnet.v1.CreateVolumeResponse
-	(*Volume)(nil),                // 14: swarmnet.v1.Volume
-	(*ListVolumesRequest)(nil),    // 15: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 16: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 17: swarmnet.v1.RemoveVolumeResponse
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
-	(PullPolicy)(0),               // 19: swarmnet.v1.PullPolicy
+	(*ResolveImageResponse)(nil),  // 3: swarmnet.v1.ResolveImageResponse
+	(*PullProgress)(nil),          // 4: swarmnet.v1.PullProgress
+	(*LoadImagesRequest)(nil),     // 5: swarmnet.v1.LoadImagesRequest
+	(*ListImagesRequest)(nil),     // 6: swarmnet.v1.ListImagesRequest
+	(*ImageList)(nil),             // 7: swarmnet.v1.ImageList
+	(*RemoveImageRequest)(nil),    // 8: swarmnet.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 9: swarmnet.v1.RemoveImageResponse
+	(*PruneImagesRequest)(nil),    // 10: swarmnet.v1.PruneImagesRequest
+	(*CreateVolumeRequest)(nil),   // 11: swarmnet.v1.CreateVolumeRequest
+	(*CreateVolumeResponse)(nil),  // 12: swarmnet.v1.CreateVolumeResponse
+	(*Volume)(nil),                // 13: swarmnet.v1.Volume
+	(*ListVolumesRequest)(nil),    // 14: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 15: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 16: swarmnet.v1.RemoveVolumeResponse
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(PullPolicy)(0),               // 18: swarmnet.v1.PullPolicy
+	(*RegistryLogin)(nil),         // 19: swarmnet.v1.RegistryLogin
 	(*VolumeOptions)(nil),         // 20: swarmnet.v1.VolumeOptions
 	(*ObjectRef)(nil),             // 21: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	18, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
-	19, // 1: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	3,  // 2: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	17, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	18, // 1: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	19, // 2: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
 	1,  // 3: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
 	1,  // 4: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	18, // 5: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	17, // 5: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
 	20, // 6: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
 	20, // 7: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	14, // 8: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	13, // 8: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
 	2,  // 9: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
 	2,  // 10: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	6,  // 11: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	7,  // 12: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	9,  // 13: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	11, // 14: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	12, // 15: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	15, // 16: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	5,  // 11: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	6,  // 12: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	8,  // 13: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	10, // 14: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	11, // 15: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	14, // 16: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
 	21, // 17: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
 	0,  // 18: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	4,  // 19: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 20: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	8,  // 21: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	8,  // 22: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	10, // 23: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	8,  // 24: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	13, // 25: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	16, // 26: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	17, // 27: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	3,  // 19: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	4,  // 20: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	7,  // 21: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	7,  // 22: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	9,  // 23: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	7,  // 24: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	12, // 25: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	15, // 26: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	16, // 27: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
 	0,  // 28: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
 	19, // [19:29] is the sub-list for method output_type
 	9,  // [9:19] is the sub-list for method input_type
@@ -1140,13 +1062,14 @@ func file_swarmnet_v1_images_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_control_proto_init()
 	file_swarmnet_v1_objects_proto_init()
+	file_swarmnet_v1_secrets_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -784,8 +784,8 @@ func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_secrets_proto_rawDescGZIP(), []int{8}
 }
 
-// ServiceLogin has the credentials with which nodes pull a service's image. No answer has them.
-type ServiceLogin struct {
+// RegistryLogin has the credentials with which nodes pull an image. No answer has them.
+type RegistryLogin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// HOST or HOST:PORT, as in the names of images.
 	Registry string `protobuf:"bytes,1,opt,name=registry,proto3" json:"registry,omitempty"`
@@ -799,20 +799,20 @@ type ServiceLogin struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ServiceLogin) Reset() {
-	*x = ServiceLogin{}
+func (x *RegistryLogin) Reset() {
+	*x = RegistryLogin{}
 	mi := &file_swarmnet_v1_secrets_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ServiceLogin) String() string {
+func (x *RegistryLogin) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ServiceLogin) ProtoMessage() {}
+func (*RegistryLogin) ProtoMessage() {}
 
-func (x *ServiceLogin) ProtoReflect() protoreflect.Message {
+func (x *RegistryLogin) ProtoReflect() protoreflect.Message {
 	mi := &file_swarmnet_v1_secrets_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -824,33 +824,33 @@ func (x *ServiceLogin) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ServiceLogin.ProtoReflect.Descriptor instead.
-func (*ServiceLogin) Descriptor() ([]byte, []int) {
+// Deprecated: Use RegistryLogin.ProtoReflect.Descriptor instead.
+func (*RegistryLogin) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_secrets_proto_rawDescGZIP(), []int{9}
 }
 
-func (x *ServiceLogin) GetRegistry() string {
+func (x *RegistryLogin) GetRegistry() string {
 	if x != nil {
 		return x.Registry
 	}
 	return ""
 }
 
-func (x *ServiceLogin) GetUsername() string {
+func (x *RegistryLogin) GetUsername() string {
 	if x != nil {
 		return x.Username
 	}
 	return ""
 }
 
-func (x *ServiceLogin) GetPassword() string {
+func (x *RegistryLogin) GetPassword() string {
 	if x != nil {
 		return x.Password
 	}
 	return ""
 }
 
-func (x *ServiceLogin) GetIdentityToken() string {
+func (x *RegistryLogin) GetIdentityToken() string {
 	if x != nil {
 		return x.IdentityToken
 	}
@@ -862,7 +862,7 @@ type SetServiceLoginRequest struct {
 	// Reference to the service.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// It replaces the service's login for the same registry.
-	Login         *ServiceLogin `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"`
+	Login         *RegistryLogin `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -904,7 +904,7 @@ func (x *SetServiceLoginRequest) GetService() string {
 	return ""
 }
 
-func (x *SetServiceLoginRequest) GetLogin() *ServiceLogin {
+func (x *SetServiceLoginRequest) GetLogin() *RegistryLogin {
 	if x != nil {
 		return x.Login
 	}
@@ -1005,15 +1005,15 @@ const file_swarmnet_v1_secrets_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.swarmnet.v1.SecretKindR\x04kind\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\"\x16\n" +
-	"\x14RemoveSecretResponse\"\x95\x01\n" +
-	"\fServiceLogin\x12\x1a\n" +
+	"\x14RemoveSecretResponse\"\x96\x01\n" +
+	"\rRegistryLogin\x12\x1a\n" +
 	"\bregistry\x18\x01 \x01(\tR\bregistry\x12\x1a\n" +
 	"\busername\x18\x02 \x01(\tR\busername\x12 \n" +
 	"\bpassword\x18\x03 \x01(\tB\x04ص\x18\x01R\bpassword\x12+\n" +
-	"\x0eidentity_token\x18\x04 \x01(\tB\x04ص\x18\x01R\ridentityToken\"c\n" +
+	"\x0eidentity_token\x18\x04 \x01(\tB\x04ص\x18\x01R\ridentityToken\"d\n" +
 	"\x16SetServiceLoginRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\x12/\n" +
-	"\x05login\x18\x02 \x01(\v2\x19.swarmnet.v1.ServiceLoginR\x05login\"\x19\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x120\n" +
+	"\x05login\x18\x02 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\x19\n" +
 	"\x17SetServiceLoginResponse*h\n" +
 	"\rPutSecretMode\x12\x1f\n" +
 	"\x1bPUT_SECRET_MODE_UNSPECIFIED\x10\x00\x12\x1a\n" +
@@ -1051,7 +1051,7 @@ var file_swarmnet_v1_secrets_proto_goTypes = []any{
 	(*GetSecretRequest)(nil),        // 8: swarmnet.v1.GetSecretRequest
 	(*RemoveSecretRequest)(nil),     // 9: swarmnet.v1.RemoveSecretRequest
 	(*RemoveSecretResponse)(nil),    // 10: swarmnet.v1.RemoveSecretResponse
-	(*ServiceLogin)(nil),            // 11: swarmnet.v1.ServiceLogin
+	(*RegistryLogin)(nil),           // 11: swarmnet.v1.RegistryLogin
 	(*SetServiceLoginRequest)(nil),  // 12: swarmnet.v1.SetServiceLoginRequest
 	(*SetServiceLoginResponse)(nil), // 13: swarmnet.v1.SetServiceLoginResponse
 	nil,                             // 14: swarmnet.v1.Secret.LabelsEntry
@@ -1076,7 +1076,7 @@ var file_swarmnet_v1_secrets_proto_depIdxs = []int32{
 	2,  // 11: swarmnet.v1.ListSecretsResponse.secrets:type_name -> swarmnet.v1.Secret
 	17, // 12: swarmnet.v1.GetSecretRequest.kind:type_name -> swarmnet.v1.SecretKind
 	17, // 13: swarmnet.v1.RemoveSecretRequest.kind:type_name -> swarmnet.v1.SecretKind
-	11, // 14: swarmnet.v1.SetServiceLoginRequest.login:type_name -> swarmnet.v1.ServiceLogin
+	11, // 14: swarmnet.v1.SetServiceLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
 	15, // [15:15] is the sub-list for method output_type
 	15, // [15:15] is the sub-list for method input_type
 	15, // [15:15] is the sub-list for extension type_name
