@@ -38,5 +38,5 @@ func TestE2EJobs(t *testing.T) {
 	if n := lines("bad"); n != 2 {
 		t.Errorf("%d tasks have run, want one and its restart", n)
 	}
-	p.fails(2, "service create --max-concurrent 2 -- true", "replicated job")
+	p.fails(1, "service create --max-concurrent 2 -- true", "replicated job")
 }
