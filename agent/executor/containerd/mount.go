@@ -109,7 +109,7 @@ type volumeDevice struct {
 // mountInTime gives up on a mount that hangs. The call cannot be interrupted, so each device has only one at a time.
 func (e *Engine) mountInTime(ctx context.Context, id swarmnet.TaskID, v volumeDevice) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, mountTimeout,
-		fmt.Errorf("%s does not answer within %s", cmp.Or(v.device.Device, "its disk"), mountTimeout))
+		fmt.Errorf("its server or disk does not answer within %s", mountTimeout))
 	defer cancel()
 	unlock, err := e.lock(ctx, fmt.Sprint("mount ", v.Source, v.device))
 	if err != nil {
@@ -212,9 +212,12 @@ func (e *Engine) mountDevice(ctx context.Context, o swarmnet.VolumeOptions, dir 
 			err = unix.Mount("", dir, "", rest|unix.MS_REMOUNT, "")
 		}
 	}
-	if errors.Is(err, unix.ENODEV) {
+	switch {
+	case errors.Is(err, unix.ENODEV):
 		return fmt.Errorf("the kernel of this node has no file system %s", o.Type)
-	} else if err != nil {
+	case errors.Is(err, unix.EINPROGRESS): // of CIFS
+		return fmt.Errorf("cannot mount %s: its server does not answer", o.Device)
+	case err != nil:
 		return fmt.Errorf("cannot mount %s: %w", o.Device, err)
 	}
 	return nil

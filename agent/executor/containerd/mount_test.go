@@ -81,7 +81,7 @@ func TestDeadServerRejectsItsTasksAndTakesOneThread(t *testing.T) {
 			}
 			<-changed
 			_, err := e.Mount(id, 0, mounts, nil)
-			if got := fmt.Sprint(err); got != "volume v: //192.0.2.9/a does not answer within 30s" {
+			if got := fmt.Sprint(err); got != "volume v: its server or disk does not answer within 30s" {
 				t.Error(got)
 			}
 			if err := e.removeFiles(id); err != nil {
