@@ -254,7 +254,7 @@ func (a *app) imagePruneCmd() *cobra.Command {
 a container uses it, or if a service or its rollback names it, so the managers must answer.
 
 The daemon does this by itself for images that only tasks have pulled.`,
-		Example:           "  swarmnet image prune --force\n  swarmnet image prune --all --force --filter until=2025-01-01",
+		Example:           "  swarmnet image prune --force\n  swarmnet image prune -af --filter until=2025-01-01",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, f := range filters {
