@@ -26,6 +26,8 @@ const (
 	maxText     = 64 << 20 // bytes of all values, after variables are replaced
 )
 
+const noBreakSpace = "\u00a0"
+
 // Source is the content of a stack file.
 type Source struct {
 	Name string
@@ -110,7 +112,7 @@ func (r *reader) parse(f Source) *yaml.Node {
 	}
 }
 
-// refuseSyntax reports an error of the parser. That names the start of a block, so the cause may be further down.
+// refuseSyntax reports an error of the parser. The cause may be beside the line that it names.
 func (r *reader) refuseSyntax(at Place, text string, err error) {
 	why := strings.TrimPrefix(err.Error(), "yaml: ")
 	if rest, ok := strings.CutPrefix(why, "line "); ok {
@@ -118,21 +120,27 @@ func (r *reader) refuseSyntax(at Place, text string, err error) {
 		at.Line, _ = strconv.Atoi(number)
 		why = rest
 	}
-	if line := badIndent(text, at.Line); line > 0 && line <= at.Line+2 {
-		at.Line, why = line, "the line is indented by a tab or a no-break space: use spaces"
+	lines := strings.Split(text, "\n")
+	for i := max(0, at.Line-2); i < min(len(lines), at.Line+2); i++ {
+		if cause := oddity(lines[i]); cause != "" {
+			at.Line, why = i+1, cause
+			break
+		}
 	}
 	r.refuse(at, "this is not YAML: %s", why)
 }
 
-// badIndent returns the number of the first line, from a given one on, that is not indented by spaces.
-func badIndent(text string, from int) int {
-	number := 0
-	for line := range strings.Lines(text) {
-		if number++; number >= from && strings.IndexAny(strings.TrimLeft(line, " "), "\t\u00a0") == 0 {
-			return number
-		}
+// oddity describes what an editor or a copy from a web page has left in a line, or returns "".
+func oddity(line string) string {
+	switch {
+	case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+		return "the line is indented by a tab: use spaces"
+	case strings.Contains(line, noBreakSpace):
+		return "the line has a no-break space: use plain ones"
+	case strings.HasPrefix(line, "```"):
+		return "remove the fences of Markdown"
 	}
-	return 0
+	return ""
 }
 
 // spend counts values and bytes, and reports whether the limits allow them.

@@ -123,6 +123,9 @@ func (r *reader) readShort(k key, y *yaml.Node, at Place) *node {
 	if n == nil || r.open(n.text) {
 		return n
 	}
+	if strings.Contains(n.text, noBreakSpace) {
+		r.warn(at, "it has a no-break space, which separates no words")
+	}
 	return k.short(r, n)
 }
 
@@ -170,7 +173,7 @@ func asksNothing(y *yaml.Node) bool {
 }
 
 func (k key) suggest(name string) string {
-	if strings.Contains(name, "\u00a0") {
+	if strings.Contains(name, noBreakSpace) {
 		return ": the line has a no-break space"
 	}
 	best, distance := "", min(3, len(name))
