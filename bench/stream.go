@@ -31,6 +31,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"lookup": lookupName,
 	"names":  askForNames,
 	"write":  writeLoad,
+	"deploy": timeStack,
 
 	"beacon":   beacon,
 	"arrivals": arrivals,
