@@ -69,6 +69,7 @@ var exampleNeeds = map[string]string{
 	"cluster restore cluster":     "s cluster backup cluster.backup; s cluster leave --force",
 	"cluster restore --pass":      "s cluster backup --passphrase-file secret sealed.backup; s cluster leave --force",
 	"cluster unlock-key":          "s cluster update --autolock",
+	"config update":               "s config create site site.conf",
 	"kill -s":                     "box web; box proxy",
 	"network connect --alias":     "s network disconnect app db",
 	"network connect --ip":        "s network create --subnet 10.20.0.0/24 back",
@@ -80,6 +81,7 @@ var exampleNeeds = map[string]string{
 	"rm db":                       "s stop db",
 	"rm -f":                       "box other",
 	"run -d --name db":            "s rm -f db",
+	"secret update":               "s secret create db-password password.txt",
 	"service create --name agent": "s node update --label-add zone=a n1",
 	"service create --name web":   "s service rm web",
 	"service release pg": "s service create --name pg --mount type=bind,source=/run,target=/mnt -- sleep 1d; " +
@@ -116,7 +118,7 @@ func exampleDir(t *testing.T) string {
 	files := map[string]string{
 		"program": "#!/bin/sh\nexec swarmnet whoami\n", "secret": "a long passphrase\n",
 		"daemon.yaml": "log-level: warn\n", "production.yml": "services: {web: {environment: [MODE=live]}}\n",
-		"stack.yml": "services: {web: " + idleService + "}\n",
+		"stack.yml": "services: {web: " + idleService + "}\n", "site.conf": "a\n", "password.txt": "a\n",
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {

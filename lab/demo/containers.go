@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,20 @@ const (
 	image         = "localhost/whoami:1"
 	containerPort = 8090
 )
+
+// stackFile publishes containerPort.
+const stackFile = `services:
+  web:
+    image: ` + image + `
+    pull_policy: never
+    ports: ["8090:80"]
+    configs: [greeting]
+    deploy:
+      replicas: 3
+configs:
+  greeting:
+    content: hello
+`
 
 func (t *tour) containers(ctx context.Context) error {
 	err := lab.CanRunContainerd()
@@ -30,12 +45,8 @@ func (t *tour) containers(ctx context.Context) error {
 	if err := t.loadImage(ctx, archive, "n1", "n2"); err != nil {
 		return err
 	}
-	for _, line := range []string{
-		"service create --name shop --replicas 3 --network app --publish 8090:80 --image " + image, "service ps shop",
-	} {
-		if _, err := t.show(ctx, "n1", strings.Fields(line)...); err != nil {
-			return err
-		}
+	if err := t.deployStack(ctx); err != nil {
+		return err
 	}
 	ask := func() ([]probe.Reply, error) { return t.ask(ctx, 60, t.url("n3", containerPort)) }
 	if err := untilAll(ask); err != nil {
@@ -47,6 +58,26 @@ func (t *tour) containers(ctx context.Context) error {
 		"60 requests to n3, which has no containerd, reached %d containers on %s%s",
 		len(s.tasks), spread(s.nodes), s.firstErr)
 	t.check(s.clients[t.lab.Addr(lab.Outside).String()] == 60, "they saw the client's own address: %s", spread(s.clients))
+	return err
+}
+
+func (t *tour) deployStack(ctx context.Context) error {
+	file, text := filepath.Join(t.lab.Dir(), "shop.yml"), stackFile
+	if t.ipv6 {
+		text += "networks:\n  default:\n    enable_ipv6: true\n"
+	}
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		return err
+	}
+	fmt.Fprintf(t.w, "\n$ cat %s\n%s", file, text)
+	deploy := []string{"stack", "deploy", "--verify", "0", "-c", file, "shop"}
+	for _, args := range [][]string{deploy, {"stack", "ps", "shop"}} {
+		if _, err := t.show(ctx, "n1", args...); err != nil {
+			return err
+		}
+	}
+	again, err := t.show(ctx, "n1", deploy...)
+	t.check(strings.Contains(again, "stack shop is unchanged"), "a second deploy changed nothing")
 	return err
 }
 

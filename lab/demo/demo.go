@@ -62,7 +62,7 @@ func Run(ctx context.Context, w io.Writer, c Config) (err error) {
 	if !c.Short {
 		steps = append(steps, step{"A node is cut off and loses its power while requests go on", t.failure}, step{"The node comes back", t.back})
 	}
-	steps = append(steps, step{"The same with containers", t.containers})
+	steps = append(steps, step{"A stack of containers, from a Compose file", t.containers})
 	for i, s := range steps {
 		fmt.Fprintf(w, "\n== %d. %s\n", i+1, s.title)
 		if err := s.do(ctx); err != nil {

@@ -93,8 +93,8 @@ func Busybox() ([]File, error) {
 		{Name: "etc/passwd", Mode: 0o644, Data: []byte("root:x:0:0::/:/bin/sh\nweb:x:1000:1000::/tmp:/bin/sh\n")},
 		{Name: "etc/group", Mode: 0o644, Data: []byte("root:x:0:\nweb:x:1000:\nstaff:x:50:web\n")},
 	}
-	for name := range strings.FieldsSeq(`cat echo env false grep hostname httpd id ip kill ls nc nslookup ping ps sh
-		sleep stty test touch true wget`) {
+	for name := range strings.FieldsSeq(`cat echo env false grep hostname httpd id ip kill ls mv nc nslookup ping ps
+		sed sh sleep stty test touch true wget`) {
 		files = append(files, File{Name: "bin/" + name, Mode: 0o777, Link: "busybox"})
 	}
 	return files, nil
