@@ -15,6 +15,7 @@ import (
 func TestEveryListHasItsForms(t *testing.T) {
 	f := someMember()
 	f.cluster.services[0].Spec.AllowFrom = []string{"api", "10.1.0.0/16"}
+	f.cluster.services[0].Spec.Labels = map[string]string{"com.docker.stack.namespace": "shop"}
 	s := newSession(t, f)
 	lists := 0
 	eachCommand(t, func(t *testing.T, cmd *cobra.Command) {
@@ -29,6 +30,8 @@ func TestEveryListHasItsForms(t *testing.T) {
 			args = append(args, "db")
 		case "service ps":
 			args = append(args, "web")
+		case "stack ps", "stack services":
+			args = append(args, "shop")
 		}
 		run := func(more ...string) string { return s.run(append(slices.Clone(args), more...), "") }
 		table := strings.Split(strings.TrimSpace(run()), "\n")

@@ -114,9 +114,9 @@ func (a *app) printChanges(changes []stack.Change, asJSON bool) error {
 		}
 		fmt.Fprintln(a.stdout, c.Action, c.Kind, printable(c.Name))
 		for _, f := range c.Fields {
-			change := cmp.Or(f.New, "(default)")
+			change := cmp.Or(f.New, "(none)")
 			if c.Action == stack.Update {
-				change = cmp.Or(f.Old, "(default)") + " -> " + change
+				change = cmp.Or(f.Old, "(none)") + " -> " + change
 			}
 			fmt.Fprintf(a.stdout, "    %s\n", printable(f.Field+": "+change))
 		}

@@ -91,7 +91,7 @@ const shopBefore = idle + `services:
   gone: {<<: *idle, ports: ["8082:80"], configs: [old], volumes: ["data:/data"]}
   same: {<<: *idle, healthcheck: {test: "true"}}
 networks: {old: }
-volumes: {data: }
+volumes: {data: {driver_opts: {type: cifs, device: //192.0.2.9/a, o: password=planted-0}}}
 secrets: {pw: {environment: PW}}
 configs: {old: {content: a}}
 `
@@ -115,7 +115,7 @@ func (s stacks) life() {
 	const before = "swarmnet stack deploy -c before.yml Shop"
 	const after = "swarmnet stack deploy -c after.yml --env-file next.env Shop"
 	s.keeps(0, before+" --dry-run", "read from .env", "create network Shop_default", "create secret Shop_pw",
-		"create service Shop_web", "Ports[0].Published: 8080", "Task.Env[TOKEN]: (hidden)", "!planted")
+		"create service Shop_web", "Ports[0].Published: 8080", "Replicas: 0", "Task.Env[TOKEN]: (hidden)", "!planted")
 	s.run(0, before, "Creating network Shop_old", "Creating service Shop_web", "stack Shop is deployed")
 	s.keeps(0, before, "!Creating", "!Updating", "stack Shop is unchanged")
 	s.run(0, "swarmnet service update --force Shop_same; swarmnet stack config -c before.yml >all.yml 2>&-")
@@ -128,7 +128,7 @@ func (s stacks) life() {
 
 	s.keeps(1, after, "after.yml:3: services.web.ports: port 8082/tcp is in use by service Shop_gone")
 	s.keeps(0, after+" --prune --dry-run", "loses its policy", "update secret Shop_pw", "update service Shop_web",
-		"Ports[0].Published: 8080 -> 8082", "Task.Container.ShmSizeBytes: 1073741824 -> (default)",
+		"Ports[0].Published: 8080 -> 8082", "Task.Container.ShmSizeBytes: 1073741824 -> 0",
 		"Task.Env[TOKEN]: (hidden) -> (hidden)", "Task.Secrets[/run/secrets/pw].Version: ", "remove service Shop_gone",
 		"remove config Shop_old", "remove network Shop_old", "!planted", "!Shop_same", "!.env")
 	s.run(0, after+" --prune --dry-run --format json", `{"Action":"remove","Kind":"service","Name":"Shop_gone"}`)

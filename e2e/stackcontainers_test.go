@@ -148,7 +148,8 @@ func (s stacks) registry() {
     init: true
     deploy: {placement: {constraints: [node.role == worker]}, update_config: {monitor: 100ms}}
 `)
-	const deploy, logs = "DOCKER_CONFIG=. swarmnet stack deploy -c stack.yml private", "swarmnet service logs private_app"
+	const deploy = "DOCKER_CONFIG=. swarmnet stack deploy -c stack.yml private"
+	const logs = "swarmnet service logs private_app"
 	s.run(1, deploy, "stack.yml:3: services.app.image: ", "denies access", "!Creating")
 	s.run(0, deploy+" --with-registry-auth")
 	s.soon(logs, "is one")

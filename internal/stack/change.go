@@ -33,8 +33,8 @@ type Change struct {
 	Fields     []Field `json:",omitempty"`
 }
 
-// Field is a setting that changes, named as in the output of inspect. An empty value is none, or the zero value. A
-// secret one is swarmnet.Hidden.
+// Field is a setting that changes, named as in the output of inspect. An empty value is none. A secret one is
+// swarmnet.Hidden.
 type Field struct{ Field, Old, New string }
 
 // differences returns the fields in which a service changes, or in which a new one differs from the defaults.
@@ -46,10 +46,10 @@ func (p *Plan) differences(s *service) []Field {
 	was, next := p.forShow(was), p.forShow(s.Spec)
 	fields, shownOld, shownNew := differences(flatten(was), flatten(next)), hidden(was), hidden(next)
 	for i, f := range fields {
-		if shownOld[f.Field] != f.Old {
+		if shownOld[f.Field].text != f.Old {
 			fields[i].Old = swarmnet.Hidden
 		}
-		if shownNew[f.Field] != f.New {
+		if shownNew[f.Field].text != f.New {
 			fields[i].New = swarmnet.Hidden
 		}
 	}
@@ -76,43 +76,49 @@ func (p *Plan) forShow(s swarmnet.ServiceSpec) swarmnet.ServiceSpec {
 }
 
 // hidden returns the fields of a spec as the read-only role sees them.
-func hidden(s swarmnet.ServiceSpec) map[string]string {
+func hidden(s swarmnet.ServiceSpec) map[string]setting {
 	m := wire.ServiceSpecToProto(s)
 	secrecy.Hide(m)
 	s, _ = wire.ServiceSpecFromProto(m) // after an error, more is hidden
 	return flatten(s)
 }
 
-func differences(was, next map[string]string) (out []Field) {
+func differences(was, next map[string]setting) (out []Field) {
 	all := maps.Clone(was)
 	maps.Copy(all, next)
 	for name := range all {
-		if was[name] != next[name] {
-			out = append(out, Field{name, was[name], next[name]})
+		if a, b := was[name], next[name]; a != b && (a.set || b.set) {
+			out = append(out, Field{name, a.text, b.text})
 		}
 	}
 	ordered.SortBy(out, func(f Field) string { return ordered.NaturalKey(f.Field) })
 	return out
 }
 
-// flatten returns the texts of a value's fields by their paths. It leaves out zero values.
-func flatten(v any) map[string]string {
-	out := map[string]string{}
+// setting is the value of one field. A zero value is not set, so it does not differ from a field that is absent.
+type setting struct {
+	text string
+	set  bool
+}
+
+// flatten returns the fields of a value by their paths.
+func flatten(v any) map[string]setting {
+	out := map[string]setting{}
 	addFields(out, "", reflect.ValueOf(v))
 	return out
 }
 
-func addFields(out map[string]string, path string, v reflect.Value) {
+func addFields(out map[string]setting, path string, v reflect.Value) {
 	texts, isTexts := v.Interface().([]string)
 	switch {
-	case v.IsZero() || isTexts && len(texts) == 0:
+	case v.IsZero() && !v.CanInt() && !v.CanUint() && v.Kind() != reflect.Bool, isTexts && len(texts) == 0:
 	case path == "Task.Env":
 		for _, e := range texts {
 			name, value, _ := strings.Cut(e, "=")
-			out[path+"["+name+"]"] = strconv.Quote(value)
+			out[path+"["+name+"]"] = setting{strconv.Quote(value), true}
 		}
 	case isTexts:
-		out[path] = fmt.Sprintf("%q", texts)
+		out[path] = setting{fmt.Sprintf("%q", texts), true}
 	case v.Kind() == reflect.Pointer && v.Elem().Kind() == reflect.Struct:
 		addFields(out, path, v.Elem())
 	case v.Kind() == reflect.Slice:
@@ -121,16 +127,16 @@ func addFields(out map[string]string, path string, v reflect.Value) {
 		}
 	case v.Kind() == reflect.Map:
 		for k, item := range v.Seq2() {
-			out[fmt.Sprintf("%s[%s]", path, k)] = strconv.Quote(fmt.Sprint(item))
+			out[fmt.Sprintf("%s[%s]", path, k)] = setting{strconv.Quote(fmt.Sprint(item)), true}
 		}
 	case v.Kind() == reflect.Struct && v.Type().Field(0).IsExported():
 		for f, item := range v.Fields() {
 			addFields(out, strings.TrimPrefix(path+"."+f.Name, "."), item)
 		}
 	case strings.HasSuffix(path, ".Mode") && v.Type() == reflect.TypeFor[uint32]():
-		out[path] = fmt.Sprintf("%#o", v.Uint())
+		out[path] = setting{fmt.Sprintf("%#o", v.Uint()), !v.IsZero()}
 	default:
-		out[path] = fmt.Sprint(reflect.Indirect(v).Interface())
+		out[path] = setting{fmt.Sprint(reflect.Indirect(v).Interface()), !v.IsZero()}
 	}
 }
 
