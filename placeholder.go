@@ -1,6 +1,7 @@
 package swarmnet
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -108,7 +109,7 @@ func (t TaskSpec) mapTexts(f func(string) string) TaskSpec {
 func mapMounts(all []Mount, f func(string) string) []Mount {
 	out := slices.Clone(all)
 	for i, m := range out {
-		out[i].Source = f(m.Source)
+		out[i].Source = cmp.Or(f(m.Source), m.Source) // without a name, the volume would end with its task
 		if m.Volume != nil {
 			v := *m.Volume
 			v.Device, v.Options = f(v.Device), f(v.Options)

@@ -40,6 +40,17 @@ func TestTemplates(t *testing.T) {
 	}
 }
 
+func TestTemplateCannotTakeTheNameOfAVolume(t *testing.T) {
+	s := ServiceSpec{Name: "db", Task: TaskSpec{Container: &Container{Image: "db"}, Templates: true}}
+	s.Task.Mounts = []Mount{{Type: MountVolume, Source: `{{index .Service.Labels "disk"}}`, Target: "/data"}}
+	if s.Validate() == nil {
+		t.Error("a missing label is accepted")
+	}
+	if s.Labels = map[string]string{"disk": "a"}; s.Validate() != nil {
+		t.Error(s.Validate())
+	}
+}
+
 func FuzzTemplateIsBounded(f *testing.F) {
 	f.Add(strings.Repeat(`{{with join . . .}}`, 40) + strings.Repeat("{{.}}{{end}}", 40))
 	f.Fuzz(func(t *testing.T, text string) {

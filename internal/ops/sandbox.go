@@ -77,7 +77,8 @@ func newestFirst(s []Sandbox) {
 
 // StartSandbox creates and starts a sandbox if the daemon knows all its settings.
 func StartSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.SandboxSpec) (Sandbox, error) {
-	if err := checkDaemonLevel(ctx, local, spec.Task); err != nil {
+	// An older daemon may ignore --no-healthcheck, because it runs no check of an image.
+	if err := checkDaemonLevel(ctx, local, withoutExtras(swarmnet.ServiceSpec{Task: spec.Task}).Task); err != nil {
 		return Sandbox{}, err
 	}
 	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: true})
