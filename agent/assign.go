@@ -24,7 +24,7 @@ func (a *Agent) assign(ctx context.Context, wg *sync.WaitGroup, set swarmnet.Ass
 		t.Gone = a.departures.On(t.Lookup)
 		a.runners.Assign(ctx, wg, runner.Assignment{
 			Task: t, Revision: want.Revision, Env: environment(set, t.Task), Fabric: vnis != nil && hasAll(*vnis, t.Sandbox),
-			Secrets: set.Secrets, Node: set.Nodes[set.Self],
+			Secrets: set.Secrets, Self: set.Nodes[set.Self],
 		}, look)
 	}
 }

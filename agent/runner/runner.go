@@ -84,7 +84,7 @@ func (r *runner) update(a Assignment, look bool) {
 		!slices.Equal(r.want.Gone.Addrs, t.Gone.Addrs) || !r.want.Filter.Equal(t.Filter)
 	changed := network || r.dropped || r.fabric != a.Fabric || !reflect.DeepEqual(withoutNetwork(r.want), withoutNetwork(t))
 	changed = changed || r.secrets.Missing != given.Missing || r.secrets.Login != given.Login
-	r.secrets, r.node = given, a.Node
+	r.secrets, r.node = given, a.Self
 	if sandbox {
 		r.sandboxApplied = nil
 	}

@@ -45,9 +45,9 @@ type Assignment struct {
 	Env      []string // environment of the workload
 	// Fabric means that the fabric has the networks of the task.
 	Fabric bool
-	// Secrets are those of the assignment set, and Node is this node, for their templates.
+	// Secrets are those of the assignment set, and Self is this node, for their templates.
 	Secrets map[swarmnet.SecretID]swarmnet.Secret
-	Node    swarmnet.Node
+	Self    swarmnet.Node
 }
 
 // Assign sets the desired state of a task. The first call starts its runner, which ends with ctx or when nothing is left

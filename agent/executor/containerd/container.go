@@ -22,21 +22,26 @@ type Container struct {
 	// These are of the image. Check has the task's changes, and is nil if there is none or it is turned off.
 	StopSignal string
 	Check      *swarmnet.HealthCheck
-	Exposed    []uint16 // TCP ports
+	*lists
 
 	engine     *Engine
 	id, cgroup string
 	settings   *specs.Process
-	groups     []string
 	main       *Process
 	handle     pidfd
+}
+
+// lists are apart, so that a Container stays comparable.
+type lists struct {
+	Exposed []uint16 // TCP ports of the image
+	groups  []string
 }
 
 // Start starts a container with these standard files. The caller closes them, and has its own mount namespace.
 func Start(s Spec, files [3]*os.File) (*Container, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	k := &Container{engine: New(s.Engine), id: string(s.Task.ID), cgroup: s.cgroup()}
+	k := &Container{engine: New(s.Engine), id: string(s.Task.ID), cgroup: s.cgroup(), lists: new(lists)}
 	defer k.engine.Close() // most containers need no connection before their end
 	std, err := openStreams(files, s.Task.TTY)
 	if err != nil {
