@@ -145,14 +145,18 @@ func compare(t *testing.T, where string, c composetest.Case, known map[string]st
 }
 
 func TestForms(t *testing.T) {
-	composetest.Run(t, "../testdata/forms.txt", func(t *testing.T, d *datadriven.TestData, c composetest.Case) string {
-		known := map[string]string{}
+	var checks []func(*testing.T) // they run afterwards, because a failure would end the script
+	composetest.Run(t, "../testdata/forms.txt", func(_ *testing.T, d *datadriven.TestData, c composetest.Case) string {
+		known, pos := map[string]string{}, d.Pos
 		for _, arg := range d.CmdArgs {
 			known[arg.Key] = strings.Join(arg.Vals, "")
 		}
-		compare(t, d.Pos, c, known)
+		checks = append(checks, func(t *testing.T) { compare(t, pos, c, known) })
 		return d.Expected
 	})
+	for _, check := range checks {
+		t.Run("", check)
+	}
 }
 
 func TestSituationsOfPublicFiles(t *testing.T) {
