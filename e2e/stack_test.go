@@ -77,6 +77,9 @@ func (s stacks) keeps(status int, script string, pieces ...string) {
 
 // TestE2EStacks needs no containerd, because it only looks at what is stored.
 func TestE2EStacks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 0)}
 	t.Run("life", func(t *testing.T) { s.with(t).life() })
