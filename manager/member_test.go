@@ -162,7 +162,7 @@ func (h *hosts) announce(one *host, f formerManager) {
 	if err == nil {
 		_, err = successionServer{m: h.list[at].manager}.Announce(context.Background(), &pb.Successor{Epoch: c.Epoch, Signature: signature})
 	}
-	if err != nil {
+	if err != nil && err != errStarting { // after that answer, it is repeated
 		h.t.Errorf("%s refuses to give up: %v", h.list[at], err)
 	}
 }
