@@ -114,7 +114,7 @@ func serviceKeys() []key {
 		each("depends_on", key{shape: named, listed: true, note: "orders the deploy, not restarts", keys: rows(
 			plain("condition required"), pass("restart", "a service is replaced only if it changes itself"))}),
 		each("logging", key{shape: object, whole: forOtherDriver, keys: rows(
-			noted("driver", "output stays on the node, whatever the driver"),
+			noted("driver", "json-file and local; others get a warning and have no effect"),
 			each("options", key{shape: pairs, note: "max-size and max-file"}))}),
 		nest("healthcheck", plain("disable interval timeout retries start_period start_interval"),
 			each("test", key{shape: texts, short: shortTest, whole: unlessEmpty})),
