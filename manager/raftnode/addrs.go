@@ -7,7 +7,7 @@ import pb "go.etcd.io/raft/v3/raftpb"
 // possibly this member.
 type addrs struct {
 	joined    map[uint64]Peer          // from the leader when this node joined, for members that are not in the table
-	found     map[uint64]Peer          // by Found: addresses from users and agents
+	found     map[uint64]foundAddr     // by Found: addresses from users and agents
 	announced map[uint64]announcedAddr // by Learn: addresses that members announced themselves
 }
 
@@ -17,8 +17,14 @@ type announcedAddr struct {
 	since uint64
 }
 
+// foundAddr is an address from Found. tried is set once a message was sent there.
+type foundAddr struct {
+	Peer
+	tried bool
+}
+
 func newAddrs(joined []Peer) addrs {
-	a := addrs{joined: map[uint64]Peer{}, found: map[uint64]Peer{}, announced: map[uint64]announcedAddr{}}
+	a := addrs{joined: map[uint64]Peer{}, found: map[uint64]foundAddr{}, announced: map[uint64]announcedAddr{}}
 	for _, p := range joined {
 		a.joined[p.ID] = p
 	}
@@ -43,13 +49,30 @@ func (c *core) peer(id uint64) (Peer, bool) {
 		return s.Peer, true
 	}
 	if p, found := c.addrs.found[id]; found && ok && p.NodeID == m.NodeID {
-		return p, true
+		return p.Peer, true
 	}
 	if ok && m.Addr != "" {
 		return m.Peer, true
 	}
 	p, ok := c.addrs.joined[id]
 	return p, ok
+}
+
+// recipient is peer for a message that is about to be sent.
+func (c *core) recipient(id uint64) (Peer, bool) {
+	p, ok := c.peer(id)
+	if c.addrs.found[id].Peer == p && ok {
+		c.addrs.found[id] = foundAddr{p, true}
+	}
+	return p, ok
+}
+
+// lostAt forgets the address at which a member was found if messages were lost there. That address may be outdated, and
+// would hide the one in the table for ever.
+func (c *core) lostAt(id uint64) {
+	if c.addrs.found[id].tried {
+		delete(c.addrs.found, id)
+	}
 }
 
 // tellAddrs proposes an update of the members table if the address of a member has changed. This is the node's own
@@ -96,13 +119,13 @@ func (n *Node) Learn(p Peer) {
 	})
 }
 
-// Found records the address at which a node was found. This may differ from the address that the node announces. Found
-// reports whether the node is another member.
+// Found records the address at which a node was found. This may differ from the address that the node announces. It
+// holds until a message is lost there, so callers repeat it. Found reports whether the node is another member.
 func (n *Node) Found(nodeID, addr string) (member bool) {
 	_ = n.with(func(c *core) error {
 		for _, m := range c.members.byID {
 			if m.NodeID == nodeID && m.ID != c.cfg.ID {
-				c.addrs.found[m.ID] = Peer{ID: m.ID, NodeID: nodeID, Addr: addr}
+				c.addrs.found[m.ID] = foundAddr{Peer: Peer{ID: m.ID, NodeID: nodeID, Addr: addr}}
 				if s, ok := c.addrs.announced[m.ID]; ok && s.Addr != addr && !c.active(m.ID) {
 					delete(c.addrs.announced, m.ID) // the member has moved since it announced that one
 				}

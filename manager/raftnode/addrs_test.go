@@ -131,3 +131,23 @@ func TestNewAddressHeardBeforeTheOldLog(t *testing.T) {
 		t.Errorf("it answers member 2 at %s, not at %s", p.Addr, g.addr(2))
 	}
 }
+
+// TestOutdatedAddressThatWasFound tells the leader of a member's former address, as the member's last description does.
+// The member does not know the leader's address, so it cannot correct that.
+func TestOutdatedAddressThatWasFound(t *testing.T) {
+	g := newGroup(t)
+	g.grow(3)
+	leader := g.leader().node
+	other := leader.Status().ID%3 + 1
+	clear(leader.core.addrs.announced)
+	leader.Found(peer(other).NodeID, "former:1")
+	leader.Unreachable(other) // at the address before
+	if p, _ := leader.core.peer(other); p.Addr != "former:1" {
+		t.Errorf("the leader has forgotten the address before it has tried it, and sends to %s", p.Addr)
+	}
+	g.crash(other, nil)
+	g.tick(3)
+	if p, _ := leader.core.peer(other); p.Addr != g.addr(other) {
+		t.Errorf("the leader goes on sending to %s, not to %s", p.Addr, g.addr(other))
+	}
+}

@@ -146,7 +146,7 @@ func (n *Node) deliver(responses []*pb.Message) error {
 				if err := c.raw.Step(r); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) {
 					return err
 				}
-			} else if to, ok := c.peer(r.GetTo()); ok {
+			} else if to, ok := c.recipient(r.GetTo()); ok {
 				out = append(out, parcel{to, r})
 			}
 		}

@@ -143,7 +143,7 @@ func (n *Node) stepRaft() (bool, error) {
 			if len(parcels) > 0 && parcels[len(parcels)-1].to.ID == m.GetTo() {
 				p := &parcels[len(parcels)-1]
 				p.msgs = append(p.msgs, m)
-			} else if to, ok := c.peer(m.GetTo()); ok {
+			} else if to, ok := c.recipient(m.GetTo()); ok {
 				parcels = append(parcels, parcel{to, []*pb.Message{m}})
 			}
 		}
@@ -202,7 +202,11 @@ func (n *Node) Admit(caller Caller) error {
 
 // Unreachable reports that messages to a member were lost.
 func (n *Node) Unreachable(id uint64) {
-	_ = n.with(func(c *core) error { c.raw.ReportUnreachable(id); return nil })
+	_ = n.with(func(c *core) error {
+		c.lostAt(id)
+		c.raw.ReportUnreachable(id)
+		return nil
+	})
 }
 
 // HearRemoval ends the node soon, as if it had applied its removal itself. A member that was down at that time gets no

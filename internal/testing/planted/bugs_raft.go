@@ -139,6 +139,12 @@ func raftBugs() []Bug {
 		Test: Test{"manager", "TestPromotedAgainWhileAway"},
 		Why:  "A manager that was demoted and promoted while it was down never takes part again.",
 	}, {
+		Name: "raft-keep-found-address", File: dir + "/node.go",
+		Old:  "		c.lostAt(id)\n",
+		New:  "",
+		Test: Test{dir, "TestOutdatedAddressThatWasFound"},
+		Why:  "After all managers got new addresses, the leader sends to a former one for ever.",
+	}, {
 		Name: "manager-keep-number-without-log", File: "manager/raftidentity.go",
 		Old:  "	return err != nil || len(names) > 0\n",
 		New:  "	return err != nil || len(names) >= 0\n",
