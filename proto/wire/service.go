@@ -49,7 +49,8 @@ func ServiceSpecToProto(s swarmnet.ServiceSpec) *pb.ServiceSpec {
 		Task: TaskSpecToProto(s.Task), Networks: each(s.Networks, attachmentTo),
 		EndpointMode: enumTo[pb.EndpointMode](s.EndpointMode), Ports: each(s.Ports, portTo),
 		Update: updateConfigTo(s.Update), Rollback: updateConfigTo(s.Rollback), AllowFrom: slices.Clone(s.AllowFrom),
-		KeepAddresses: s.KeepAddresses, MaxConcurrent: s.MaxConcurrent,
+		KeepAddresses: s.KeepAddresses, MaxConcurrent: s.MaxConcurrent, DrainDelay: durationTo(s.DrainDelay),
+		DockerForm: s.DockerForm,
 	}
 	m.Task.Restart.Delay = durationpb.New(s.Task.Restart.Delay)
 	return m
@@ -68,7 +69,8 @@ func (d *decoder) serviceSpec(m *pb.ServiceSpec) swarmnet.ServiceSpec {
 		Ports:        decodeEach(d, m.GetPorts(), (*decoder).portSpec),
 		Update:       d.updateConfig(m.GetUpdate()), Rollback: d.updateConfig(m.GetRollback()),
 		AllowFrom: append([]string(nil), m.GetAllowFrom()...), KeepAddresses: m.GetKeepAddresses(),
-		MaxConcurrent: m.GetMaxConcurrent(),
+		MaxConcurrent: m.GetMaxConcurrent(), DrainDelay: d.duration("drain_delay", m.GetDrainDelay()),
+		DockerForm: m.GetDockerForm(),
 	}
 }
 

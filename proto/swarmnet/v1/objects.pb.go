@@ -2998,6 +2998,11 @@ type ServiceSpec struct {
 	KeepAddresses bool `protobuf:"varint,12,opt,name=keep_addresses,json=keepAddresses,proto3" json:"keep_addresses,omitempty"`
 	// Maximum number of tasks of a replicated job that run at the same time. 0: all.
 	MaxConcurrent uint32 `protobuf:"varint,13,opt,name=max_concurrent,json=maxConcurrent,proto3" json:"max_concurrent,omitempty"`
+	// Least time for which a task runs on after it has stopped getting new connections. A change replaces no task.
+	DrainDelay *durationpb.Duration `protobuf:"bytes,14,opt,name=drain_delay,json=drainDelay,proto3" json:"drain_delay,omitempty"`
+	// How a client of Docker's API has written this spec, where the other fields do not tell. It has no effect on the
+	// service. Other programs should leave it as it is.
+	DockerForm    string `protobuf:"bytes,15,opt,name=docker_form,json=dockerForm,proto3" json:"docker_form,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3121,6 +3126,20 @@ func (x *ServiceSpec) GetMaxConcurrent() uint32 {
 		return x.MaxConcurrent
 	}
 	return 0
+}
+
+func (x *ServiceSpec) GetDrainDelay() *durationpb.Duration {
+	if x != nil {
+		return x.DrainDelay
+	}
+	return nil
+}
+
+func (x *ServiceSpec) GetDockerForm() string {
+	if x != nil {
+		return x.DockerForm
+	}
+	return ""
 }
 
 // VIP is the virtual address of a service on a network.
@@ -7730,7 +7749,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05order\x18\x03 \x01(\x0e2\x18.swarmnet.v1.UpdateOrderR\x05order\x12A\n" +
 	"\x0efailure_action\x18\x04 \x01(\x0e2\x1a.swarmnet.v1.FailureActionR\rfailureAction\x123\n" +
 	"\amonitor\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amonitor\x12*\n" +
-	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\xa1\x05\n" +
+	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\x8e\x06\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.ServiceSpec.LabelsEntryR\x06labels\x12,\n" +
@@ -7746,7 +7765,11 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"allow_from\x18\v \x03(\tB\x04\x90\xb5\x18\x03R\tallowFrom\x12+\n" +
 	"\x0ekeep_addresses\x18\f \x01(\bB\x04\x90\xb5\x18\x04R\rkeepAddresses\x12+\n" +
-	"\x0emax_concurrent\x18\r \x01(\rB\x04\x90\xb5\x18\x04R\rmaxConcurrent\x1a9\n" +
+	"\x0emax_concurrent\x18\r \x01(\rB\x04\x90\xb5\x18\x04R\rmaxConcurrent\x12@\n" +
+	"\vdrain_delay\x18\x0e \x01(\v2\x19.google.protobuf.DurationB\x04\x90\xb5\x18\x04R\n" +
+	"drainDelay\x12)\n" +
+	"\vdocker_form\x18\x0f \x01(\tB\b\x90\xb5\x18\x04ص\x18\x01R\n" +
+	"dockerForm\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
@@ -8437,123 +8460,124 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	35,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	37,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	37,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	10,  // 52: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	97,  // 53: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	97,  // 54: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	22,  // 55: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	38,  // 56: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	38,  // 57: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	39,  // 58: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	35,  // 59: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	40,  // 60: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	42,  // 61: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	43,  // 62: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	11,  // 63: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	13,  // 64: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	98,  // 65: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	98,  // 66: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	98,  // 67: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	98,  // 68: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	98,  // 69: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	98,  // 70: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	15,  // 71: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	50,  // 72: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	51,  // 73: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	52,  // 74: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	98,  // 75: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	98,  // 76: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	98,  // 77: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	98,  // 78: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	16,  // 79: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	93,  // 80: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	46,  // 81: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	47,  // 82: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	44,  // 83: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	48,  // 84: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	45,  // 85: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	98,  // 86: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	58,  // 87: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	59,  // 88: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	94,  // 89: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	60,  // 90: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	61,  // 91: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	49,  // 92: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	55,  // 93: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	53,  // 94: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	17,  // 95: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	98,  // 96: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	57,  // 97: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	56,  // 98: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	18,  // 99: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	63,  // 100: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	62,  // 101: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	95,  // 102: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	11,  // 103: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	97,  // 104: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	14,  // 105: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	22,  // 106: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	54,  // 107: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	36,  // 108: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	35,  // 109: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	12,  // 110: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	64,  // 111: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	97,  // 112: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	97,  // 113: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	36,  // 114: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	96,  // 115: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	22,  // 116: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	67,  // 117: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	21,  // 118: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	21,  // 119: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	68,  // 120: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	98,  // 121: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	98,  // 122: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	98,  // 123: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	98,  // 124: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	86,  // 125: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 126: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 127: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	97,  // 128: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	97,  // 129: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	74,  // 130: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	22,  // 131: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	69,  // 132: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	70,  // 133: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	72,  // 134: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	97,  // 135: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	71,  // 136: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	73,  // 137: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	76,  // 138: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	97,  // 139: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	77,  // 140: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	72,  // 141: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	98,  // 142: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	32,  // 143: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	86,  // 144: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	21,  // 145: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	54,  // 146: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	19,  // 147: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	36,  // 148: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	35,  // 149: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 150: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	80,  // 151: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	33,  // 152: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	35,  // 153: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	20,  // 154: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	64,  // 155: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	97,  // 156: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	97,  // 157: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	82,  // 158: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	83,  // 159: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	35,  // 160: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	85,  // 161: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	27,  // 162: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	98,  // 163: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	164, // [164:164] is the sub-list for method output_type
-	164, // [164:164] is the sub-list for method input_type
-	164, // [164:164] is the sub-list for extension type_name
-	164, // [164:164] is the sub-list for extension extendee
-	0,   // [0:164] is the sub-list for field type_name
+	98,  // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	10,  // 53: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	97,  // 54: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	97,  // 55: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	22,  // 56: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	38,  // 57: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	38,  // 58: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	39,  // 59: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	35,  // 60: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	40,  // 61: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	42,  // 62: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	43,  // 63: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	11,  // 64: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	13,  // 65: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	98,  // 66: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	98,  // 67: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	98,  // 68: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	98,  // 69: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	98,  // 70: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	98,  // 71: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	15,  // 72: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	50,  // 73: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	51,  // 74: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	52,  // 75: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	98,  // 76: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	98,  // 77: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	98,  // 78: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	98,  // 79: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	16,  // 80: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	93,  // 81: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	46,  // 82: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	47,  // 83: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	44,  // 84: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	48,  // 85: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	45,  // 86: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	98,  // 87: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	58,  // 88: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	59,  // 89: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	94,  // 90: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	60,  // 91: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	61,  // 92: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	49,  // 93: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	55,  // 94: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	53,  // 95: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	17,  // 96: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	98,  // 97: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	57,  // 98: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	56,  // 99: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	18,  // 100: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	63,  // 101: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	62,  // 102: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	95,  // 103: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	11,  // 104: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	97,  // 105: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	14,  // 106: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	22,  // 107: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	54,  // 108: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	36,  // 109: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	35,  // 110: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	12,  // 111: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	64,  // 112: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	97,  // 113: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	97,  // 114: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	36,  // 115: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	96,  // 116: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	22,  // 117: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	67,  // 118: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	21,  // 119: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	21,  // 120: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	68,  // 121: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	98,  // 122: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	98,  // 123: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	98,  // 124: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	98,  // 125: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	86,  // 126: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 127: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 128: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	97,  // 129: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	97,  // 130: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	74,  // 131: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	22,  // 132: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	69,  // 133: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	70,  // 134: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	72,  // 135: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	97,  // 136: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	71,  // 137: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	73,  // 138: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	76,  // 139: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	97,  // 140: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	77,  // 141: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	72,  // 142: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	98,  // 143: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	32,  // 144: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	86,  // 145: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	21,  // 146: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	54,  // 147: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	19,  // 148: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	36,  // 149: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	35,  // 150: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 151: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	80,  // 152: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	33,  // 153: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	35,  // 154: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	20,  // 155: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	64,  // 156: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	97,  // 157: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	97,  // 158: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	82,  // 159: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	83,  // 160: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	35,  // 161: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	85,  // 162: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	27,  // 163: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	98,  // 164: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	165, // [165:165] is the sub-list for method output_type
+	165, // [165:165] is the sub-list for method input_type
+	165, // [165:165] is the sub-list for extension type_name
+	165, // [165:165] is the sub-list for extension extendee
+	0,   // [0:165] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
