@@ -25,6 +25,8 @@ type Peer struct {
 	Local   bool      // over the local socket
 	Until   time.Time // expiry of its certificate
 	From    string    // its IP address, or its user on the local socket
+	// ReadOnly is set for the local socket that has the role read-only.
+	ReadOnly bool
 }
 
 // serverCreds are TLS credentials that add the caller to the connection. crypto/tls has no verified chains, because

@@ -89,6 +89,10 @@ func (a *app) daemonCmd() *cobra.Command {
 		"[ADDRESS]:PORT for /metrics, /healthz and /readyz; empty turns them off")
 	fl.StringVar(&f.c.WebAddr, "web-addr", "",
 		"[ADDRESS]:PORT for the dashboard: HTTP on loopback, otherwise HTTPS with an admin certificate (default: off)")
+	fl.StringVar(&f.c.DockerAPI, "docker-api", "on",
+		"on or off: serve Docker's API at RUN-DIR/docker.sock, and for reading at RUN-DIR/docker-ro.sock")
+	fl.StringVar(&f.c.DockerAPIAddr, "docker-api-addr", "",
+		"[ADDRESS]:PORT at which a manager serves Docker's API over TLS, for admin certificates (default: off)")
 	fl.IntVar(&f.c.GossipPort, "gossip-port", 7946, "TCP and UDP port for gossip")
 	fl.StringVar(&f.c.Balancer, "balancer", "auto", "load balancer: auto, ipvs or nft")
 	fl.StringVar(&f.c.IPVSScheduler, "ipvs-scheduler", "", "scheduler of IPVS: rr, wrr, lc, sh or mh (default rr)")

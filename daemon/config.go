@@ -38,6 +38,10 @@ type Config struct {
 	MetricsAddr string
 	// WebAddr is the ADDRESS:PORT of the dashboard. If it is empty, the dashboard is not served.
 	WebAddr string
+	// DockerAPI is on (the default) or off. With on, docker.sock and docker-ro.sock in RunDir serve Docker's API.
+	DockerAPI string
+	// DockerAPIAddr is the ADDRESS:PORT at which a manager serves Docker's API over TLS; default: none.
+	DockerAPIAddr string
 	// ManagerAddrs are HOST[:PORT] of managers to try in addition to the known ones.
 	ManagerAddrs []string
 	GossipPort   int    // default 7946
@@ -73,7 +77,7 @@ type Config struct {
 // FirewallOff is the value of Config.HostFirewall with which the host's firewall is not changed.
 const FirewallOff = "off"
 
-// dockerOff is the value of Config.DockerSocket with which no engine is served.
+// dockerOff turns Config.DockerSocket or Config.DockerAPI off.
 const dockerOff = "off"
 
 const (
@@ -107,6 +111,10 @@ func (c Config) withDefaults() (Config, error) {
 		if _, _, err := containerd.ParseMirror(mirror); err != nil {
 			return c, fmt.Errorf("--registry-mirror: %w", err)
 		}
+	}
+	set(&c.DockerAPI, "on")
+	if c.DockerAPI != "on" && c.DockerAPI != dockerOff {
+		return c, fmt.Errorf("--docker-api %q: on or off is wanted", c.DockerAPI)
 	}
 	set(&c.DockerSocket, "auto")
 	switch {

@@ -120,7 +120,7 @@ func Run(ctx context.Context, cfg Config) error {
 		}
 		return nil
 	})
-	if err := d.startHTTP(ctx, g); err != nil {
+	if err := d.startHTTP(ctx, g, group); err != nil {
 		l.Close()
 		return err
 	}
@@ -245,10 +245,14 @@ func (d *daemon) runMembers(ctx context.Context) error {
 	}
 }
 
-// localServer returns the server of the local socket. It serves this node's own API and, on a manager, the cluster's.
+// localServer returns the server of the local socket.
 func (d *daemon) localServer() *grpc.Server {
-	opts := rpcauth.Guard{Rules: rpcauth.API(), Audit: d.audit.Calls()}.Options()
-	s := grpc.NewServer(append(opts, grpc.Creds(newLocalCreds()), grpc.MaxRecvMsgSize(manager.MaxMessage))...)
+	return d.apiServer(rpcauth.Guard{Rules: rpcauth.API(), Audit: d.audit.Calls()}, grpc.Creds(newLocalCreds()))
+}
+
+// apiServer returns a server of this node's own API and, on a manager, of the cluster's. identify finds the callers.
+func (d *daemon) apiServer(guard rpcauth.Guard, identify grpc.ServerOption) *grpc.Server {
+	s := grpc.NewServer(append(guard.Options(), identify, grpc.MaxRecvMsgSize(manager.MaxMessage))...)
 	pb.RegisterLocalServer(s, &localServer{d: d})
 	pb.RegisterHostServer(s, hostServer{d: d})
 	pb.RegisterImagesServer(s, imagesServer{d: d})

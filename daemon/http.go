@@ -10,17 +10,26 @@ import (
 )
 
 // startHTTP opens the configured HTTP listeners and serves them in g. After an error, nothing is open or running.
-func (d *daemon) startHTTP(ctx context.Context, g *errgroup.Group) error {
+func (d *daemon) startHTTP(ctx context.Context, g *errgroup.Group, socketGroup int) error {
 	metrics, err := d.cfg.listenMetrics()
 	if err != nil {
 		return err
 	}
+	var doors []dockerDoor
 	page, err := listenHTTP("--web-addr", d.cfg.WebAddr)
+	if err == nil {
+		doors, err = d.listenDockerAPI(socketGroup)
+	}
 	if err != nil {
-		if metrics != nil {
-			metrics.Close()
+		for _, l := range []net.Listener{metrics, page} {
+			if l != nil {
+				l.Close()
+			}
 		}
 		return err
+	}
+	if len(doors) > 0 {
+		g.Go(func() error { return d.serveDockerAPI(ctx, doors) })
 	}
 	if page != nil {
 		g.Go(func() error { return d.serveWeb(ctx, page) })

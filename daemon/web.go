@@ -33,7 +33,7 @@ func (d *daemon) serveWeb(ctx context.Context, l net.Listener) error {
 	defer c.Close()
 	cfg, scheme := web.Config{Conn: c.Conn, Logger: d.log}, "http"
 	if addr, ok := l.Addr().(*net.TCPAddr); !ok || !addr.IP.IsLoopback() {
-		l, scheme = tls.NewListener(l, &tls.Config{GetConfigForClient: d.webTLS}), "https"
+		l, scheme = tls.NewListener(l, &tls.Config{GetConfigForClient: d.adminTLS}), "https"
 		cfg.Admit = d.admitBrowser
 		cfg.HasName = func(host string) bool {
 			m := d.current()
@@ -44,11 +44,11 @@ func (d *daemon) serveWeb(ctx context.Context, l net.Listener) error {
 	return web.Serve(ctx, l, cfg)
 }
 
-// webTLS returns the configuration for one connection, because the node's cluster and role may change.
-func (d *daemon) webTLS(*tls.ClientHelloInfo) (*tls.Config, error) {
+// adminTLS returns the configuration for one connection, because the node's cluster and role may change.
+func (d *daemon) adminTLS(*tls.ClientHelloInfo) (*tls.Config, error) {
 	m := d.current()
 	if m == nil || m.id.Role() != swarmnet.RoleManager {
-		return nil, errors.New("only a manager serves the dashboard")
+		return nil, errors.New("only a manager serves admins over HTTPS")
 	}
 	return m.id.AdminHTTPS(), nil
 }

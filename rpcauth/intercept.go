@@ -75,7 +75,7 @@ func (g Guard) unary(ctx context.Context, req any, method string, next grpc.Unar
 	if err == nil && method == pb.Access_RevokeAdminCerts_FullMethodName {
 		return answer, nil // admins may revoke their own certificate
 	}
-	if p := Peer(ctx); remoteAdmin(p) {
+	if p := Peer(ctx); limited(p) {
 		if err := g.release(ctx, p, answer); err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func (s *stream) RecvMsg(m any) error {
 }
 
 func (s *stream) SendMsg(m any) error {
-	if remoteAdmin(s.peer) {
+	if limited(s.peer) {
 		if err := s.guard.release(s.ctx, s.peer, m); err != nil {
 			return err
 		}

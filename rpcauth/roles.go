@@ -24,9 +24,14 @@ type Admins interface {
 // remoteAdmin reports whether the caller uses an admin certificate.
 func remoteAdmin(p ca.Peer) bool { return p.Kind == ca.KindAdmin && !p.Local }
 
+// limited reports whether the caller's answers depend on its role.
+func limited(p ca.Peer) bool { return remoteAdmin(p) || p.ReadOnly }
+
 // roleOf returns the role that an admin has now. The connection may be older than the end of its certificate.
 func (g Guard) roleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error) {
 	switch {
+	case p.ReadOnly:
+		return swarmnet.AdminReadOnly, nil
 	case p.Local || g.Admins == nil:
 		return swarmnet.AdminFull, nil
 	case !time.Now().Before(p.Until):
@@ -39,11 +44,16 @@ func (g Guard) roleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error
 // checkRole returns an error if the role of an admin does not suffice for a method.
 func (g Guard) checkRole(ctx context.Context, p ca.Peer, method string) error {
 	role, err := g.roleOf(ctx, p)
-	if least := g.Rules[method].Role; err == nil && role < least {
-		err = status.Errorf(codes.PermissionDenied, "%s has the role %s, and %s needs the role %s: "+
-			"ask an admin for such a certificate", p.Node, role, shortName(method), least)
+	least := g.Rules[method].Role
+	if err != nil || role >= least {
+		return err
 	}
-	return err
+	who, cure := string(p.Node), "ask an admin for such a certificate"
+	if p.ReadOnly {
+		who, cure = "this socket", "use docker.sock instead of docker-ro.sock"
+	}
+	return status.Errorf(codes.PermissionDenied, "%s has the role %s, and %s needs the role %s: %s",
+		who, role, shortName(method), least, cure)
 }
 
 // whileValid returns a context that ends when an admin's certificate expires or is revoked. Its cause is then the error
@@ -69,7 +79,7 @@ func (g Guard) whileValid(ctx context.Context, p ca.Peer) (context.Context, cont
 	return ctx, func() { cancel(nil) }
 }
 
-// release prepares an answer for the holder of an admin certificate. It checks the certificate again, because the
+// release prepares an answer for a limited caller. It checks the certificate again, because the
 // manager's state may have been outdated when the call began.
 func (g Guard) release(ctx context.Context, p ca.Peer, answer any) error {
 	role, err := g.roleOf(ctx, p)

@@ -1,0 +1,118 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/dockerapi"
+	"github.com/swarmnet/swarmnet/internal/ops"
+)
+
+// These are the names of the sockets of Docker's API in the run directory.
+const (
+	dockerSocketName   = "docker.sock"
+	dockerROSocketName = "docker-ro.sock"
+)
+
+// dockerDoor is a listener of Docker's API.
+type dockerDoor struct {
+	net.Listener
+	readOnly bool
+}
+
+// listenDockerAPI opens the configured listeners of Docker's API. After an error, none is open.
+func (d *daemon) listenDockerAPI(group int) (doors []dockerDoor, err error) {
+	defer func() {
+		for _, door := range doors {
+			if err != nil {
+				door.Close()
+			}
+		}
+	}()
+	if l, err := listenHTTP("--docker-api-addr", d.cfg.DockerAPIAddr); err != nil {
+		return nil, err
+	} else if l != nil {
+		doors = append(doors, dockerDoor{Listener: tls.NewListener(l, &tls.Config{GetConfigForClient: d.adminTLS})})
+	}
+	if d.cfg.DockerAPI == dockerOff {
+		return doors, nil
+	}
+	for _, name := range []string{dockerSocketName, dockerROSocketName} {
+		path := filepath.Join(d.cfg.RunDir, name)
+		l, err := listenLocal(path)
+		if err != nil {
+			return doors, err
+		}
+		doors = append(doors, dockerDoor{l, name == dockerROSocketName})
+		if group != noGroup {
+			if err := giveToGroup(path, group, 0o660); err != nil {
+				return doors, err
+			}
+		}
+	}
+	return doors, nil
+}
+
+// serveDockerAPI serves Docker's API until ctx ends. Before the first request it builds nothing, to save memory.
+func (d *daemon) serveDockerAPI(ctx context.Context, doors []dockerDoor) error {
+	inner := &innerAPI{d: d}
+	defer inner.close()
+	handler := sync.OnceValue(func() http.Handler { return dockerapi.Handler(ops.Client{Dial: inner.dial}) })
+	g, ctx := errgroup.WithContext(ctx)
+	for _, door := range doors {
+		type callerKey struct{}
+		s := &http.Server{
+			ReadHeaderTimeout: 30 * time.Second, MaxHeaderBytes: 256 << 10,
+			ErrorLog:    slog.NewLogLogger(d.log.Handler(), slog.LevelDebug), // strangers can cause TLS errors
+			BaseContext: func(net.Listener) context.Context { return ctx },
+			ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+				return context.WithValue(ctx, callerKey{}, sync.OnceValues(func() (ca.Peer, error) {
+					return d.callerOf(conn, door.readOnly)
+				}))
+			},
+			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				p, err := r.Context().Value(callerKey{}).(func() (ca.Peer, error))()
+				if err != nil {
+					http.Error(w, "the caller is not known: "+err.Error(), http.StatusUnauthorized)
+					return
+				}
+				handler().ServeHTTP(w, r.WithContext(asCaller(r.Context(), p)))
+			}),
+		}
+		g.Go(func() error {
+			defer context.AfterFunc(ctx, func() { s.Close() })()
+			if err := s.Serve(door); !errors.Is(err, http.ErrServerClosed) {
+				return fmt.Errorf("cannot serve Docker's API: %w", err)
+			}
+			return nil
+		})
+	}
+	return g.Wait()
+}
+
+// callerOf returns the holder of a connection's certificate, or the user of a local socket.
+func (d *daemon) callerOf(conn net.Conn, readOnly bool) (ca.Peer, error) {
+	secure, ok := conn.(*tls.Conn)
+	if !ok {
+		from, err := userOf(conn)
+		return ca.Peer{Subject: ca.Subject{Kind: ca.KindAdmin}, Local: true, ReadOnly: readOnly, From: from}, err
+	}
+	m := d.current()
+	if m == nil {
+		return ca.Peer{}, errors.New("this node has left its cluster")
+	}
+	p, err := m.id.Client(secure.ConnectionState())
+	p.From, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
+	return p, err
+}

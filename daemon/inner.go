@@ -1,0 +1,94 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"math"
+	"net"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/rpcauth"
+)
+
+// innerAPI is the gRPC API for this process, which calls it for others. Each call names its caller, whose rights it
+// gets. The server has no socket, so nobody else can claim to be a caller.
+type innerAPI struct {
+	d      *daemon
+	start  sync.Once
+	server *grpc.Server
+	conn   *grpc.ClientConn
+	err    error
+}
+
+const callerHeader = "swarmnet-caller-bin"
+
+// asCaller returns the context for calls of an innerAPI with the rights of p.
+func asCaller(ctx context.Context, p ca.Peer) context.Context {
+	text, _ := json.Marshal(p) // without it, the calls are refused
+	return metadata.AppendToOutgoingContext(ctx, callerHeader, string(text))
+}
+
+// withCaller gives a call the peer that asCaller has named.
+func withCaller(ctx context.Context, info *tap.Info) (context.Context, error) {
+	var p ca.Peer
+	if named := info.Header.Get(callerHeader); len(named) != 1 || json.Unmarshal([]byte(named[0]), &p) != nil {
+		return nil, status.Error(codes.Unauthenticated, "the call names no caller")
+	}
+	return peer.NewContext(ctx, &peer.Peer{Addr: &net.UnixAddr{}, AuthInfo: ca.AuthInfo{Peer: p}}), nil
+}
+
+// dial implements ops.Client.Dial. Its first call starts the server.
+func (a *innerAPI) dial(context.Context) (grpc.ClientConnInterface, error) {
+	a.start.Do(func() {
+		l := bufconn.Listen(256 << 10)
+		guard := rpcauth.Guard{Rules: rpcauth.API(), Admins: managerAdmins{a.d}, Audit: a.d.audit.Calls()}
+		a.server = a.d.apiServer(guard, grpc.InTapHandle(withCaller))
+		go a.server.Serve(l) //nolint:errcheck // it ends with close
+		a.conn, a.err = grpc.NewClient("passthrough:///inner", grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
+	})
+	return a.conn, a.err
+}
+
+func (a *innerAPI) close() {
+	a.start.Do(func() { a.err = errors.New("the daemon stops") })
+	if a.conn != nil {
+		a.conn.Close()
+	}
+	if a.server != nil {
+		a.server.Stop()
+	}
+}
+
+// managerAdmins has the admin certificates checked by the manager that runs at present.
+type managerAdmins struct{ d *daemon }
+
+func (a managerAdmins) RoleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error) {
+	m, err := a.d.manager()
+	if err != nil {
+		return 0, err
+	}
+	return m.RoleOf(ctx, p)
+}
+
+func (a managerAdmins) Changed() <-chan struct{} {
+	if m, err := a.d.manager(); err == nil {
+		return m.Changed()
+	}
+	now := make(chan struct{})
+	close(now)
+	return now
+}

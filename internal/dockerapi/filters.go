@@ -1,0 +1,66 @@
+package dockerapi
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// filters are the values of each key in the query's filters. An object must match all keys.
+type filters map[string][]string
+
+// filters reads the query's filters, and refuses other keys than the known ones.
+func (c *call) filters(known ...string) (filters, error) {
+	return parseFilters(c.query("filters"), known)
+}
+
+// parseFilters reads {"KEY":{"VALUE":true}}, and the older {"KEY":["VALUE"]}.
+func parseFilters(text string, known []string) (filters, error) {
+	var raw map[string]json.RawMessage
+	if text != "" && json.Unmarshal([]byte(text), &raw) != nil {
+		return nil, invalid("invalid filter: %q is not a JSON object", text)
+	}
+	f := filters{}
+	for _, key := range slices.Sorted(maps.Keys(raw)) {
+		if !slices.Contains(known, key) {
+			return nil, invalid("invalid filter '%s': there are %s", key, strings.Join(known, ", "))
+		}
+		var list []string
+		if json.Unmarshal(raw[key], &list) != nil {
+			var set map[string]bool
+			if json.Unmarshal(raw[key], &set) != nil {
+				return nil, invalid("invalid filter '%s': its values must be a list or a set of strings", key)
+			}
+			list = slices.Sorted(maps.Keys(set))
+		}
+		if len(list) > 0 {
+			f[key] = list
+		}
+	}
+	return f, nil
+}
+
+// any reports whether a key is absent, or one of its values matches.
+func (f filters) any(key string, match func(value string) bool) bool {
+	return len(f[key]) == 0 || slices.ContainsFunc(f[key], match)
+}
+
+// is reports whether a key is absent, or has one of the texts.
+func (f filters) is(key string, texts ...string) bool {
+	return f.any(key, func(v string) bool { return slices.Contains(texts, v) })
+}
+
+// begins reports whether a key is absent, or text begins with one of its values.
+func (f filters) begins(key, text string) bool {
+	return f.any(key, func(v string) bool { return strings.HasPrefix(text, v) })
+}
+
+// labels reports whether the labels have all values of a key, which are NAME or NAME=VALUE.
+func (f filters) labels(key string, labels map[string]string) bool {
+	return !slices.ContainsFunc(f[key], func(v string) bool {
+		name, want, withValue := strings.Cut(v, "=")
+		got, ok := labels[name]
+		return !ok || withValue && got != want
+	})
+}

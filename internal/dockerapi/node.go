@@ -1,0 +1,3 @@
+package dockerapi
+
+func nodeRoutes() []route { return nil }

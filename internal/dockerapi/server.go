@@ -1,0 +1,67 @@
+// Package dockerapi serves Docker's Engine API as a client of the gRPC API. It has no state and no rights of its own:
+// each gRPC call gets the context of its HTTP request, which names the caller.
+package dockerapi
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/swarmnet/swarmnet/internal/ops"
+)
+
+// The oldest and the newest version of the API are 1.MINOR.
+const (
+	oldestMinor = 24
+	newestMinor = 47
+)
+
+func apiVersion(minor int) string { return "1." + strconv.Itoa(minor) }
+
+// route answers the requests with a pattern of http.ServeMux, without the version. If serve returns an error before it
+// has begun its answer, the client gets that error.
+type route struct {
+	pattern string
+	serve   func(*call) error
+}
+
+func routes() []route { return slices.Concat(clusterRoutes(), nodeRoutes(), refusals()) }
+
+// Handler returns the handler of the API.
+func Handler(client ops.Client) http.Handler {
+	mux := http.NewServeMux()
+	for _, r := range routes() {
+		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) {
+			c := w.(*call)
+			c.req = req
+			c.finish(r.serve(c))
+		})
+	}
+	versioned := regexp.MustCompile(`^/v(\d{1,4})\.(\d{1,4})(/.*)$`)
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		c := &call{ResponseWriter: w, ctx: req.Context(), ops: client, minor: newestMinor}
+		w.Header().Set("Api-Version", apiVersion(newestMinor))
+		w.Header().Set("Ostype", "linux")
+		w.Header().Set("Server", "swarmnet")
+		if m := versioned.FindStringSubmatch(req.URL.Path); m != nil {
+			if c.minor, _ = strconv.Atoi(m[2]); m[1] != "1" || c.minor < oldestMinor || c.minor > newestMinor {
+				c.finish(wrongVersion(m[1], c.minor))
+				return
+			}
+			req = req.Clone(req.Context())
+			req.URL.Path, req.URL.RawPath = m[3], ""
+		}
+		mux.ServeHTTP(c, req)
+	})
+}
+
+// wrongVersion has the words that clients look for in Docker's answer.
+func wrongVersion(major string, minor int) error {
+	text := fmt.Sprintf("client version %s.%d is too ", major, minor)
+	if major == "0" || major == "1" && minor < oldestMinor {
+		return invalid("%sold. Minimum supported API version is %s", text, apiVersion(oldestMinor))
+	}
+	return invalid("%snew. Maximum supported API version is %s", text, apiVersion(newestMinor))
+}
