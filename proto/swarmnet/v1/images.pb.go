@@ -964,18 +964,18 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x12ListVolumesRequest\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\xf4\x05\n" +
-	"\x06Images\x12S\n" +
-	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12J\n" +
+	"\x14RemoveVolumeResponse2\x80\x06\n" +
+	"\x06Images\x12W\n" +
+	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\tPullImage\x12\x19.swarmnet.v1.ImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12M\n" +
 	"\n" +
-	"LoadImages\x12\x1e.swarmnet.v1.LoadImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04(\x01\x12K\n" +
+	"LoadImages\x12\x1e.swarmnet.v1.LoadImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04(\x01\x12O\n" +
 	"\n" +
-	"ListImages\x12\x1e.swarmnet.v1.ListImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
+	"ListImages\x12\x1e.swarmnet.v1.ListImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12W\n" +
 	"\vRemoveImage\x12\x1f.swarmnet.v1.RemoveImageRequest\x1a .swarmnet.v1.RemoveImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12M\n" +
 	"\vPruneImages\x12\x1f.swarmnet.v1.PruneImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
-	"\fCreateVolume\x12 .swarmnet.v1.CreateVolumeRequest\x1a!.swarmnet.v1.CreateVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
-	"\vListVolumes\x12\x1f.swarmnet.v1.ListVolumesRequest\x1a .swarmnet.v1.ListVolumesResponse\"\x05\x8a\xb5\x18\x01\x04\x12P\n" +
+	"\fCreateVolume\x12 .swarmnet.v1.CreateVolumeRequest\x1a!.swarmnet.v1.CreateVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12[\n" +
+	"\vListVolumes\x12\x1f.swarmnet.v1.ListVolumesRequest\x1a .swarmnet.v1.ListVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12P\n" +
 	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x042Q\n" +
 	"\bImageUse\x12E\n" +
 	"\vNamedImages\x12\x16.swarmnet.v1.ImageKeys\x1a\x16.swarmnet.v1.ImageKeys\"\x06\x8a\xb5\x18\x02\x02\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"

@@ -1911,7 +1911,7 @@ type Process struct {
 	Cpu *durationpb.Duration `protobuf:"bytes,5,opt,name=cpu,proto3" json:"cpu,omitempty"`
 	// Resident memory, in bytes.
 	Memory uint64 `protobuf:"varint,6,opt,name=memory,proto3" json:"memory,omitempty"`
-	// Command line.
+	// Command line. A shell may have put the values of variables into it.
 	Command       string `protobuf:"bytes,7,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3055,15 +3055,15 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\fmemory_limit\x18\x06 \x01(\x04R\vmemoryLimit\x12\x12\n" +
 	"\x04pids\x18\a \x01(\x04R\x04pids\x12\x1a\n" +
 	"\breceived\x18\b \x01(\x04R\breceived\x12\x12\n" +
-	"\x04sent\x18\t \x01(\x04R\x04sent\"\xdc\x01\n" +
+	"\x04sent\x18\t \x01(\x04R\x04sent\"\xe2\x01\n" +
 	"\aProcess\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x05R\x03pid\x12\x16\n" +
 	"\x06parent\x18\x02 \x01(\x05R\x06parent\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x124\n" +
 	"\astarted\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12+\n" +
 	"\x03cpu\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03cpu\x12\x16\n" +
-	"\x06memory\x18\x06 \x01(\x04R\x06memory\x12\x18\n" +
-	"\acommand\x18\a \x01(\tR\acommand\">\n" +
+	"\x06memory\x18\x06 \x01(\x04R\x06memory\x12\x1e\n" +
+	"\acommand\x18\a \x01(\tB\x04ص\x18\x01R\acommand\">\n" +
 	"\x14RemoveSandboxRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x17\n" +
@@ -3122,38 +3122,38 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\xae\x13\n" +
+	"\x16ReleaseSandboxResponse2\xd2\x13\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
 	"\x05Leave\x12\x19.swarmnet.v1.LeaveRequest\x1a\x1a.swarmnet.v1.LeaveResponse\"\x05\x8a\xb5\x18\x01\x04\x12H\n" +
-	"\x06Unlock\x12\x1a.swarmnet.v1.UnlockRequest\x1a\x1b.swarmnet.v1.UnlockResponse\"\x05\x8a\xb5\x18\x01\x04\x12B\n" +
-	"\x04Info\x12\x18.swarmnet.v1.InfoRequest\x1a\x19.swarmnet.v1.InfoResponse\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
-	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
+	"\x06Unlock\x12\x1a.swarmnet.v1.UnlockRequest\x1a\x1b.swarmnet.v1.UnlockResponse\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
+	"\x04Info\x12\x18.swarmnet.v1.InfoRequest\x1a\x19.swarmnet.v1.InfoResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
+	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\x05\x8a\xb5\x18\x01\x04\x12^\n" +
+	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
-	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\x05\x8a\xb5\x18\x01\x04\x12R\n" +
+	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12R\n" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rCreateSandbox\x12!.swarmnet.v1.CreateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12]\n" +
-	"\rListSandboxes\x12!.swarmnet.v1.ListSandboxesRequest\x1a\".swarmnet.v1.ListSandboxesResponse\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
+	"\rCreateSandbox\x12!.swarmnet.v1.CreateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12a\n" +
+	"\rListSandboxes\x12!.swarmnet.v1.ListSandboxesRequest\x1a\".swarmnet.v1.ListSandboxesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
-	"GetSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12C\n" +
+	"GetSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12C\n" +
 	"\fStartSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12K\n" +
 	"\vStopSandbox\x12\x1f.swarmnet.v1.StopSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12N\n" +
 	"\x0eRestartSandbox\x12\x1f.swarmnet.v1.StopSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
 	"\rSignalSandbox\x12!.swarmnet.v1.SignalSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rRenameSandbox\x12!.swarmnet.v1.RenameSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
-	"\x05Stats\x12\x19.swarmnet.v1.StatsRequest\x1a\x1a.swarmnet.v1.StatsResponse\"\x05\x8a\xb5\x18\x01\x04\x12>\n" +
-	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\x05\x8a\xb5\x18\x01\x04\x12H\n" +
+	"\rRenameSandbox\x12!.swarmnet.v1.RenameSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12I\n" +
+	"\x05Stats\x12\x19.swarmnet.v1.StatsRequest\x1a\x1a.swarmnet.v1.StatsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12B\n" +
+	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12H\n" +
 	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12]\n" +
 	"\rRemoveSandbox\x12!.swarmnet.v1.RemoveSandboxRequest\x1a\".swarmnet.v1.RemoveSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
 	"\fAdoptSandbox\x12 .swarmnet.v1.AdoptSandboxRequest\x1a!.swarmnet.v1.AdoptSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12`\n" +
-	"\x0eReleaseSandbox\x12\".swarmnet.v1.ReleaseSandboxRequest\x1a#.swarmnet.v1.ReleaseSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12B\n" +
-	"\vWaitSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12Q\n" +
+	"\x0eReleaseSandbox\x12\".swarmnet.v1.ReleaseSandboxRequest\x1a#.swarmnet.v1.ReleaseSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
+	"\vWaitSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Q\n" +
 	"\x0eConnectNetwork\x12\".swarmnet.v1.ConnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\x11DisconnectNetwork\x12%.swarmnet.v1.DisconnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
-	"\x04Exec\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12A\n" +
-	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\x05\x8a\xb5\x18\x01\x040\x01\x12@\n" +
+	"\x04Exec\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12E\n" +
+	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12@\n" +
 	"\x04Logs\x12\x18.swarmnet.v1.LogsRequest\x1a\x15.swarmnet.v1.LogChunk\"\x05\x8a\xb5\x18\x01\x040\x01\x12H\n" +
 	"\x06Doctor\x12\x1a.swarmnet.v1.DoctorRequest\x1a\x1b.swarmnet.v1.DoctorResponse\"\x05\x8a\xb5\x18\x01\x04\x12>\n" +
 	"\x04Diff\x12\x18.swarmnet.v1.DiffRequest\x1a\x15.swarmnet.v1.NodeDiff\"\x05\x8a\xb5\x18\x01\x04\x12C\n" +
