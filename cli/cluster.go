@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -212,8 +211,8 @@ func (a *app) clusterJoinCmd() *cobra.Command {
 		}
 		remotes := make([]string, len(args))
 		for i, arg := range args {
-			if remotes[i], err = remote(arg); err != nil {
-				return err
+			if remotes[i], err = ops.ManagerAddr(arg); err != nil {
+				return usageError{err}
 			}
 		}
 		local, err := a.local(cmd.Context())
@@ -236,20 +235,6 @@ func (a *app) clusterJoinCmd() *cobra.Command {
 	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file with the join token, or - for the standard input")
 	joinFlags(cmd, &listen, &advertise, &availability)
 	return cmd
-}
-
-// remote adds the default port to a manager's address.
-func remote(s string) (string, error) {
-	if addr, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil {
-		return netip.AddrPortFrom(addr, 4747).String(), nil
-	}
-	if i := strings.LastIndexByte(s, ':'); i > 0 && i < len(s)-1 {
-		return s, nil
-	}
-	if s == "" || strings.HasSuffix(s, ":") || strings.HasPrefix(s, ":") {
-		return "", usagef("%q is not a manager's address: HOST:PORT is wanted", s)
-	}
-	return s + ":4747", nil
 }
 
 func (a *app) clusterLeaveCmd() *cobra.Command {

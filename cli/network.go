@@ -70,7 +70,7 @@ docker's names of options.`,
 				return usagef("--encrypted goes with -d overlay: only traffic between nodes is encrypted")
 			}
 			if !cmd.Flags().Changed("ipv6") {
-				s.IPv6 = a.needsIPv6(cmd.Context(), s)
+				s.IPv6 = a.ops().NeedsIPv6(cmd.Context(), s)
 			}
 			id, err := a.ops().CreateNetwork(cmd.Context(), s)
 			if err != nil {
@@ -286,15 +286,4 @@ func (a *app) prune(ctx context.Context, set ops.NetworkSet, pass func(network) 
 		fmt.Fprintln(a.stdout, n.Spec.Name)
 	}
 	return errors.Join(errs...)
-}
-
-// needsIPv6 reports whether a network would refuse all clients without IPv6, because the daemon's host has no IPv4.
-func (a *app) needsIPv6(ctx context.Context, s swarmnet.NetworkSpec) bool {
-	const leastMTU = 1280 // RFC 8200
-	routed := (s.Driver == swarmnet.DriverBridge || s.Driver == swarmnet.DriverOverlay) && !s.Internal
-	if mtu := s.WantedMTU(); !routed || mtu != 0 && mtu < leastMTU {
-		return false
-	}
-	info, _ := a.info(ctx) // only the local socket tells
-	return info.GetIpv6Only()
 }

@@ -76,7 +76,7 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 	}
 	plan, err := stack.NewPlan(ctx, client, s, stack.Options{
 		Prune: f.prune, Resolve: stack.Resolve(f.resolve),
-		NeedsIPv6: func(n swarmnet.NetworkSpec) bool { return a.needsIPv6(ctx, n) },
+		NeedsIPv6: func(n swarmnet.NetworkSpec) bool { return a.ops().NeedsIPv6(ctx, n) },
 	})
 	if err := a.tellProblems(plan.Warnings, err); err != nil {
 		return err

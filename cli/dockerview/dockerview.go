@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
 )
 
 // Object is a JSON object.
@@ -54,50 +55,25 @@ func Network(n swarmnet.Network) Object {
 	return Object{
 		"Id": n.ID, "Name": s.Name, "Created": stamp(n.Meta.CreatedAt), "Driver": s.Driver,
 		"EnableIPv4": true, "EnableIPv6": s.IPv6, "Internal": s.Internal, "Attachable": s.Attachable,
-		"Ingress": s.Ingress, "Options": options(n), "Labels": s.Labels,
+		"Ingress": s.Ingress, "Options": dockerspec.NetworkOptions(n), "Labels": s.Labels,
 		"IPAM": Object{"Driver": "default", "Config": each(n.Subnets, func(s swarmnet.Subnet) Object {
 			return Object{"Subnet": s.Prefix, "Gateway": s.Gateway, "IPRange": s.Range, "AuxiliaryAddresses": s.Aux}
 		})},
 	}
 }
 
-// options returns the options of a network under Docker's names.
-func options(n swarmnet.Network) map[string]string {
-	names := map[string]string{
-		"mtu": "driver.mtu", "icc": "bridge.enable_icc", "masquerade": "bridge.enable_ip_masquerade",
-	}
-	out := map[string]string{}
-	for k, v := range n.Spec.Options {
-		if name, ok := names[k]; ok {
-			k = "com.docker.network." + name
-		}
-		out[k] = v
-	}
-	if n.VNI != 0 && !n.VNI.Local() {
-		out["com.docker.network.driver.overlay.vxlanid_list"] = n.VNI.String()
-	}
-	return out
-}
-
 // Node returns the fields of `docker node inspect`. reachable only matters for a manager.
 func Node(n swarmnet.Node, reachable bool) Object {
 	d := n.Description
-	addr := d.VTEP
-	if d.GossipAddr.IsValid() { // the advertised address
-		addr = d.GossipAddr.Addr()
-	}
 	reachability := "unreachable"
 	if reachable {
 		reachability = "reachable"
 	}
-	arch := d.Arch
-	if machine, ok := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[arch]; ok {
-		arch = machine
-	}
 	return withMeta(n.Meta, Object{
 		"Description": Object{
-			"Platform": Object{"OS": d.OS, "Architecture": arch}, "Engine": Object{"EngineVersion": d.Version},
+			"Platform": Object{"OS": d.OS, "Architecture": dockerspec.Machine(d.Arch)},
+			"Engine":   Object{"EngineVersion": d.Version},
 		},
-		"Status": Object{"Addr": addr}, "ManagerStatus": Object{"Reachability": reachability},
+		"Status": Object{"Addr": dockerspec.NodeAddr(d)}, "ManagerStatus": Object{"Reachability": reachability},
 	})
 }

@@ -1,17 +1,135 @@
 package dockerapi
 
-import "net/http"
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
 
 func clusterRoutes() []route {
-	return []route{
-		{"GET /_ping", (*call).ping},
+	all := slices.Concat(secretRoutes("/secrets", swarmnet.KindSecret), secretRoutes("/configs", swarmnet.KindConfig),
+		[]route{
+			{"GET /_ping", (*call).ping},
+			{"GET /version", (*call).version},
+			{"GET /info", (*call).info},
+			{"GET /events", (*call).events},
+
+			{"GET /services", (*call).listServices},
+			{"POST /services/create", (*call).createService},
+			{"GET /services/{ref}", (*call).inspectService},
+			{"POST /services/{ref}/update", (*call).updateService},
+			{"DELETE /services/{ref}", (*call).removeService},
+			{"GET /services/{ref}/logs", (*call).serviceLogs},
+			{"GET /tasks", (*call).listTasks},
+			{"GET /tasks/{ref}", (*call).inspectTask},
+			{"GET /tasks/{ref}/logs", (*call).taskLogs},
+
+			{"GET /nodes", (*call).listNodes},
+			{"GET /nodes/{ref}", (*call).inspectNode},
+			{"POST /nodes/{ref}/update", (*call).updateNode},
+			{"DELETE /nodes/{ref}", (*call).removeNode},
+
+			{"GET /networks", (*call).listNetworks},
+			{"GET /networks/{$}", (*call).listNetworks},
+			{"POST /networks/create", (*call).createNetwork},
+			{"POST /networks/prune", (*call).pruneNetworks},
+			{"GET /networks/{ref}", (*call).inspectNetwork},
+			{"DELETE /networks/{ref}", (*call).removeNetwork},
+
+			{"GET /swarm", (*call).inspectSwarm},
+			{"POST /swarm/init", (*call).initSwarm},
+			{"POST /swarm/join", (*call).joinSwarm},
+			{"POST /swarm/leave", (*call).leaveSwarm},
+			{"POST /swarm/update", (*call).updateSwarm},
+			{"GET /swarm/unlockkey", (*call).unlockKey},
+			{"POST /swarm/unlock", (*call).unlock},
+		})
+	for i, r := range all {
+		all[i].serve = func(c *call) error {
+			if c.req.Method == http.MethodGet { // proxies keep their routes while there is no quorum
+				c.ctx = wire.AcceptOld(c.ctx)
+			}
+			return clusterError(r.serve(c))
+		}
 	}
+	return all
 }
 
-func (c *call) ping() error {
-	c.Header().Set("Cache-Control", "no-cache, no-store, must-revalidate")
-	c.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_ = c.reply(http.StatusOK, nil)
-	_, err := c.Write([]byte("OK"))
+// clusterError gives an error of the cluster's routes the status that it has in Swarm.
+func clusterError(err error) error {
+	if err == nil {
+		return nil
+	}
+	_, answered := status.FromError(err)
+	switch code, _ := describe(err); {
+	case noManager(err):
+		return fail(http.StatusServiceUnavailable, "%s", ops.Message(err))
+	case !answered && code == http.StatusInternalServerError && !errors.Is(err, errStale): // a refusal of package ops
+		return invalid("%v", err)
+	}
 	return err
+}
+
+// noManager reports whether the daemon has refused a call for its part in the cluster. Managers give a reason.
+func noManager(err error) bool {
+	return status.Code(err) == codes.FailedPrecondition && wire.ErrorInfoOf(err).Reason == ""
+}
+
+func (c *call) control() (pb.ControlClient, error) {
+	conn, err := c.conn()
+	return pb.NewControlClient(conn), err
+}
+
+// errStale has the words that clients look for.
+var errStale = fail(http.StatusInternalServerError,
+	"update out of sequence: the object was changed meanwhile: read it again and repeat the change")
+
+// checkVersion refuses an update unless the query's version is from a reading of the present spec. That was stored in
+// the revision specUpdated, which may be unknown.
+func (c *call) checkVersion(m swarmnet.Meta, specUpdated uint64) error {
+	read, err := strconv.ParseUint(c.query("version"), 10, 64)
+	if err != nil {
+		return invalid("invalid version %q: give the Version.Index that the object was read with", c.query("version"))
+	}
+	if specUpdated == 0 {
+		specUpdated = m.Updated
+	}
+	if read < specUpdated || read > m.Updated {
+		return errStale
+	}
+	return nil
+}
+
+func meta(m swarmnet.Meta) swarm.Meta {
+	return swarm.Meta{Version: swarm.Version{Index: m.Updated}, CreatedAt: m.CreatedAt, UpdatedAt: m.UpdatedAt}
+}
+
+// annotations never have null as their labels, as in Swarm.
+func annotations(name string, labels map[string]string) swarm.Annotations {
+	a := swarm.Annotations{Name: name, Labels: map[string]string{}}
+	maps.Copy(a.Labels, labels)
+	return a
+}
+
+// fromProto converts a list.
+func fromProto[M, V any](list []M, convert func(M) (V, error)) ([]V, error) {
+	out := make([]V, len(list))
+	for i, m := range list {
+		var err error
+		if out[i], err = convert(m); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }

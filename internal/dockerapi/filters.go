@@ -3,8 +3,12 @@ package dockerapi
 import (
 	"encoding/json"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet/cli/parse"
 )
 
 // filters are the values of each key in the query's filters. An object must match all keys.
@@ -63,4 +67,23 @@ func (f filters) labels(key string, labels map[string]string) bool {
 		got, ok := labels[name]
 		return !ok || withValue && got != want
 	})
+}
+
+// matches reports whether a filter's value is a part of a name, as text or as a regular expression.
+func matches(value, name string) bool {
+	found, _ := regexp.MatchString(value, name)
+	return found || strings.Contains(name, value)
+}
+
+// until returns the time of the key until, which is a date, a number of seconds since 1970, or an age. If the key is
+// absent, it returns now.
+func (f filters) until(now time.Time) (time.Time, error) {
+	if len(f["until"]) == 0 {
+		return now, nil
+	}
+	t, err := parse.Moment("until", f["until"][0], now)
+	if err != nil || len(f["until"]) > 1 {
+		return t, invalid("invalid filter 'until': one time or age is wanted, such as 24h")
+	}
+	return t, nil
 }

@@ -15,9 +15,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// ToDocker returns as much of a spec as Docker can say. A program of the host has no image, and an external service no
-// replicas.
-func ToDocker(s swarmnet.ServiceSpec) swarm.ServiceSpec {
+// plain is ToDocker without the spec's DockerForm.
+func plain(s swarmnet.ServiceSpec) swarm.ServiceSpec {
 	d := swarm.ServiceSpec{
 		Annotations:  swarm.Annotations{Name: s.Name, Labels: labels(s.Labels)},
 		TaskTemplate: taskTo(s.Task),
@@ -42,6 +41,9 @@ func ToDocker(s swarmnet.ServiceSpec) swarm.ServiceSpec {
 	}
 	return d
 }
+
+// Ports returns published ports.
+func Ports(ports []swarmnet.PortSpec) []swarm.PortConfig { return each(ports, portTo) }
 
 func portTo(p swarmnet.PortSpec) swarm.PortConfig {
 	return swarm.PortConfig{

@@ -56,7 +56,7 @@ func clusterLevel(ctx context.Context, control pb.ControlClient, level uint32) (
 
 // withoutExtras returns a spec without the settings that commands add by themselves. Older clusters do without them.
 func withoutExtras(s swarmnet.ServiceSpec) swarmnet.ServiceSpec {
-	s.Task.Templates, s.Task.Placement.Platforms = false, nil
+	s.Task.Templates, s.Task.Placement.Platforms, s.DockerForm = false, nil, ""
 	if c := s.Task.Container; c != nil && c.Check.Off { // older clusters run no check of an image anyway
 		s.Task.Container = new(*c)
 		s.Task.Container.Check = swarmnet.ImageCheck{}

@@ -56,6 +56,17 @@ func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id s
 	return n.GetId(), err
 }
 
+// NeedsIPv6 reports whether a network would refuse all clients without IPv6, because the daemon's host has no IPv4.
+func (c Client) NeedsIPv6(ctx context.Context, s swarmnet.NetworkSpec) bool {
+	const leastMTU = 1280 // RFC 8200
+	routed := (s.Driver == swarmnet.DriverBridge || s.Driver == swarmnet.DriverOverlay) && !s.Internal
+	if mtu := s.WantedMTU(); !routed || mtu != 0 && mtu < leastMTU {
+		return false
+	}
+	info, _ := c.info(ctx) // only the local socket tells
+	return info.GetIpv6Only()
+}
+
 // RemoveNetwork removes a network from the node or the cluster that has it.
 func (c Client) RemoveNetwork(ctx context.Context, n Network) error {
 	conn, err := c.Dial(ctx)

@@ -3,6 +3,9 @@ package ops
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ordered"
@@ -139,4 +142,18 @@ func (c Client) ResolveSelf(ctx context.Context, ref string) (string, error) {
 		return "", err
 	}
 	return info.GetNodeId(), nil
+}
+
+// ManagerAddr adds the default port to a manager's address.
+func ManagerAddr(s string) (string, error) {
+	if addr, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil {
+		return netip.AddrPortFrom(addr, 4747).String(), nil
+	}
+	if i := strings.LastIndexByte(s, ':'); i > 0 && i < len(s)-1 {
+		return s, nil
+	}
+	if s == "" || strings.HasSuffix(s, ":") || strings.HasPrefix(s, ":") {
+		return "", fmt.Errorf("%q is not a manager's address: HOST:PORT is wanted", s)
+	}
+	return s + ":4747", nil
 }

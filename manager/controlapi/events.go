@@ -34,6 +34,9 @@ func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) e
 	case since == 0:
 		since = now
 	}
+	if err := stream.SendHeader(nil); err != nil { // tells the client that it misses no later event
+		return err
+	}
 	var until time.Time
 	if req.GetUntil() != nil {
 		until = req.GetUntil().AsTime()

@@ -66,6 +66,9 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	if only.ID != "" && only.In() != service.ID {
 		return status.Errorf(codes.InvalidArgument, "task %s does not belong to service %s", only.Name(), service.Spec.Name)
 	}
+	if err := stream.SendHeader(nil); err != nil { // tells the client that the request is accepted
+		return err
+	}
 	ask, done := s.b.NodeLogs()
 	defer done()
 	c := &logsCall{s: s, req: req, ask: ask, slots: make(chan struct{}, logsAtOnce), stream: stream, failed: map[swarmnet.NodeID]bool{}}

@@ -166,6 +166,7 @@ func keepsPrevious(v swarmnet.Service, spec swarmnet.ServiceSpec) bool {
 		return false
 	}
 	unproven := v.Update.State == swarmnet.UpdateRunning || v.Update.State == swarmnet.UpdatePaused
+	spec.DockerForm = v.Spec.DockerForm // it makes no version
 	return unproven && v.Update.Message != Rebalancing || reflect.DeepEqual(withSettings(v.Spec, spec), spec)
 }
 

@@ -1,0 +1,170 @@
+package dockerapi
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/moby/moby/api/types/events"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/swarmnet/swarmnet/cli/dockerview"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// eventSource is the stream of the node or of the cluster. translate returns false for an event that Docker lacks.
+type eventSource struct {
+	stream    grpc.ServerStreamingClient[pb.Event]
+	translate func(*pb.Event) (events.Message, bool)
+}
+
+func (c *call) events() error {
+	f, err := c.filters("config", "container", "daemon", "event", "image", "label", "network", "node", "plugin",
+		"scope", "secret", "service", "type", "volume")
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(c.ctx)
+	c.ctx = ctx
+	sources, err := c.eventSources(f)
+	if err != nil {
+		return err
+	}
+	var mu sync.Mutex
+	out := json.NewEncoder(c.stream("application/json"))
+	for _, s := range sources {
+		g.Go(func() error {
+			for {
+				e, err := s.stream.Recv()
+				if errors.Is(err, io.EOF) {
+					return nil
+				} else if err != nil {
+					return err
+				}
+				if m, ok := s.translate(e); ok && f.matchEvent(m) {
+					mu.Lock()
+					err = out.Encode(withOldFields(m))
+					mu.Unlock()
+				}
+				if err != nil {
+					return err
+				}
+			}
+		})
+	}
+	return g.Wait()
+}
+
+func (c *call) eventSources(f filters) ([]eventSource, error) {
+	req := &pb.EventsRequest{}
+	for name, field := range map[string]**timestamppb.Timestamp{"since": &req.SinceTime, "until": &req.Until} {
+		if t, err := c.moment(name); err != nil {
+			return nil, err
+		} else if !t.IsZero() {
+			*field = timestamppb.New(t)
+		}
+	}
+	conn, err := c.conn()
+	if err != nil {
+		return nil, err
+	}
+	local, err := accepted(pb.NewLocalClient(conn).Events(c.ctx, req))
+	if err != nil {
+		return nil, err
+	}
+	sources := []eventSource{{local, c.nodeEvents()}}
+	if !f.is("scope", "swarm") || !f.is("type", clusterKinds()...) {
+		return sources, nil
+	}
+	cluster, err := accepted(pb.NewControlClient(conn).Events(c.ctx, req))
+	if noManager(err) {
+		return sources, nil
+	}
+	return append(sources, eventSource{cluster, clusterEvent}), err
+}
+
+func clusterKinds() []string { return []string{"config", "network", "node", "secret", "service"} }
+
+func message(e *pb.Event, scope string) events.Message {
+	at := e.GetAt().AsTime()
+	return events.Message{
+		Type: events.Type(e.GetKind()), Action: events.Action(e.GetAction()), Scope: scope,
+		Actor: events.Actor{ID: e.GetId(), Attributes: map[string]string{"name": e.GetName()}},
+		Time:  at.Unix(), TimeNano: at.UnixNano(),
+	}
+}
+
+func clusterEvent(e *pb.Event) (events.Message, bool) {
+	return message(e, "swarm"), slices.Contains(clusterKinds(), e.GetKind())
+}
+
+// nodeEvents returns the translation for the node's events. It remembers the attributes of containers, because these
+// can no longer be read after a removal.
+func (c *call) nodeEvents() func(*pb.Event) (events.Message, bool) {
+	known := map[string]map[string]string{}
+	return func(e *pb.Event) (events.Message, bool) {
+		m := message(e, "local")
+		if m.Action == events.ActionRemove {
+			m.Action = events.ActionDestroy
+			defer delete(known, e.GetId())
+		}
+		if e.GetKind() != "sandbox" {
+			return m, m.Type == events.NetworkEventType
+		}
+		if id, ok := strings.CutPrefix(e.GetDetail(), "network "); ok { // connect or disconnect
+			n, _ := c.ops.Network(c.ctx, id) // it may have been removed
+			m.Type, m.Actor = events.NetworkEventType, events.Actor{ID: id, Attributes: map[string]string{
+				"container": e.GetId(), "name": n.Spec.Name, "type": n.Spec.Driver,
+			}}
+			return m, true
+		}
+		if known[e.GetId()] == nil {
+			if s, _, err := c.ops.Sandbox(c.ctx, e.GetId()); err == nil {
+				known[e.GetId()] = annotations("", s.Spec.Task.Labels).Labels
+				known[e.GetId()]["image"] = dockerview.Image(s.Spec.Task)
+			}
+		}
+		m.Type = events.ContainerEventType
+		maps.Copy(m.Actor.Attributes, known[e.GetId()])
+		m.Actor.Attributes["name"] = e.GetName()
+		if code, ok := strings.CutPrefix(e.GetDetail(), "exit status "); ok {
+			m.Actor.Attributes["exitCode"], _, _ = strings.Cut(code, ",")
+		}
+		return m, true
+	}
+}
+
+func (f filters) matchEvent(m events.Message) bool {
+	a := m.Actor
+	for _, kind := range append(clusterKinds(), "container", "daemon", "plugin", "volume") {
+		about := func(v string) bool {
+			return kind == string(m.Type) && (strings.HasPrefix(a.ID, v) || strings.HasPrefix(a.Attributes["name"], v))
+		}
+		if !f.any(kind, about) {
+			return false
+		}
+	}
+	image := a.Attributes["image"]
+	return f.is("type", string(m.Type)) && f.is("event", string(m.Action)) && f.is("scope", m.Scope) &&
+		f.labels("label", a.Attributes) &&
+		f.any("image", func(v string) bool { return image == v || strings.HasPrefix(image, v+":") })
+}
+
+// withOldFields adds the fields that events of containers have had since before there were others.
+func withOldFields(m events.Message) any {
+	if m.Type != events.ContainerEventType {
+		return m
+	}
+	return struct {
+		Status events.Action `json:"status"`
+		ID     string        `json:"id"`
+		From   string        `json:"from"`
+		events.Message
+	}{m.Action, m.Actor.ID, m.Actor.Attributes["image"], m}
+}

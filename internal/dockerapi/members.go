@@ -1,0 +1,172 @@
+package dockerapi
+
+import (
+	"cmp"
+	"net/http"
+	"reflect"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+func (c *call) listNodes() error {
+	f, err := c.filters("id", "label", "membership", "name", "node.label", "role")
+	if err != nil {
+		return err
+	}
+	for _, role := range f["role"] {
+		if _, err := swarmnet.ParseRole(role); err != nil {
+			return invalid("invalid role filter: %v", err)
+		}
+	}
+	out, err := c.showNodes(f)
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, out)
+}
+
+func (c *call) findNode(control pb.ControlClient, ref string) (swarmnet.Node, error) {
+	m, err := control.GetNode(c.ctx, &pb.ObjectRef{Ref: ref})
+	if ops.IsNotFound(err) {
+		err = notFound("node", ref)
+	}
+	if err != nil {
+		return swarmnet.Node{}, err
+	}
+	return wire.NodeFromProto(m)
+}
+
+// pathNode returns the node that the path names.
+func (c *call) pathNode() (swarmnet.Node, pb.ControlClient, error) {
+	control, err := c.control()
+	if err != nil {
+		return swarmnet.Node{}, nil, err
+	}
+	n, err := c.findNode(control, c.ref())
+	return n, control, err
+}
+
+func (c *call) inspectNode() error {
+	n, _, err := c.pathNode()
+	if err != nil {
+		return err
+	}
+	out, err := c.showNodes(filters{"id": {string(n.ID)}})
+	if err != nil {
+		return err
+	}
+	if len(out) == 0 {
+		return notFound("node", c.ref())
+	}
+	return c.reply(http.StatusOK, out[0])
+}
+
+func (c *call) showNodes(f filters) ([]swarm.Node, error) {
+	control, err := c.control()
+	if err != nil {
+		return nil, err
+	}
+	list, err := control.ListNodes(c.ctx, &pb.ListNodesRequest{IdPrefixes: f["id"], NamePrefixes: f["name"]})
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := fromProto(list.GetNodes(), wire.NodeFromProto)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := c.cluster()
+	if err != nil {
+		return nil, err
+	}
+	managers := map[string]*swarm.ManagerStatus{}
+	for _, m := range list.GetManagers() {
+		s := &swarm.ManagerStatus{Leader: m.GetLeader(), Addr: m.GetAddr(), Reachability: swarm.ReachabilityUnreachable}
+		if managers[m.GetNode()] = s; m.GetReachable() {
+			s.Reachability = swarm.ReachabilityReachable
+		}
+	}
+	out, root := []swarm.Node{}, tlsInfo(cluster.CA)
+	for _, n := range nodes {
+		hasRole := f.any("role", func(v string) bool { return strings.EqualFold(v, n.Spec.Role.String()) })
+		// As in constraints, a node's labels also stand for those of its engine.
+		if !hasRole || !f.is("membership", "accepted") ||
+			!f.labels("label", n.Spec.Labels) || !f.labels("node.label", n.Spec.Labels) {
+			continue
+		}
+		d := showNode(n)
+		if d.ManagerStatus = managers[d.ID]; cluster.CA.Missed(n) == 0 {
+			d.Description.TLSInfo = root
+		}
+		out = append(out, d)
+	}
+	return out, nil
+}
+
+func showNode(n swarmnet.Node) swarm.Node {
+	d := n.Description
+	out := swarm.Node{
+		ID: string(n.ID), Meta: meta(n.Meta),
+		Spec: swarm.NodeSpec{
+			Annotations: annotations(n.Spec.Name, n.Spec.Labels), Role: swarm.NodeRole(n.Spec.Role.String()),
+			Availability: swarm.NodeAvailability(n.Spec.Availability.String()),
+		},
+		Description: swarm.NodeDescription{
+			Hostname: d.Hostname, Platform: swarm.Platform{OS: d.OS, Architecture: dockerspec.Machine(d.Arch)},
+			Engine: swarm.EngineDescription{EngineVersion: d.Version},
+			Resources: swarm.Resources{
+				NanoCPUs: int64(d.Resources.NanoCPUs), MemoryBytes: int64(d.Resources.MemoryBytes),
+			},
+		},
+		Status: swarm.NodeStatus{State: swarm.NodeState(n.Status.State.String()), Message: n.Status.Message},
+	}
+	if addr := dockerspec.NodeAddr(d); addr.IsValid() {
+		out.Status.Addr = addr.String()
+	}
+	return out
+}
+
+func (c *call) updateNode() error {
+	var d swarm.NodeSpec
+	if _, err := c.decode(&d); err != nil {
+		return err
+	}
+	n, _, err := c.pathNode()
+	if err != nil {
+		return err
+	}
+	role, roleErr := swarmnet.ParseRole(string(d.Role))
+	availability, err := swarmnet.ParseAvailability(string(d.Availability))
+	if err := cmp.Or(c.checkVersion(n.Meta, n.SpecUpdated), roleErr, err); err != nil {
+		return err
+	}
+	err = c.ops.ChangeNode(c.ctx, string(n.ID), func(spec *swarmnet.NodeSpec) error {
+		if !reflect.DeepEqual(*spec, n.Spec) {
+			return errStale
+		}
+		*spec = swarmnet.NodeSpec{Name: d.Name, Labels: d.Labels, Role: role, Availability: availability}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, nil)
+}
+
+func (c *call) removeNode() error {
+	n, control, err := c.pathNode()
+	if err != nil {
+		return err
+	}
+	req := &pb.RemoveNodeRequest{Ref: string(n.ID), Force: c.flag("force")}
+	if _, err := control.RemoveNode(c.ctx, req); err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, nil)
+}

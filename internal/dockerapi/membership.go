@@ -1,0 +1,113 @@
+package dockerapi
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// joining checks the settings that a new member of any role has, and returns two of them.
+func joining(listen, dataPath string, d swarm.NodeAvailability) (string, pb.Availability, error) {
+	if listen == "0.0.0.0:2377" { // clients send Swarm's default, and the daemon has its own
+		listen = ""
+	}
+	if dataPath != "" {
+		return "", 0, invalid("the address of the data path is a setting of the daemon: data-path-addr")
+	}
+	availability, err := swarmnet.ParseAvailability(string(cmp.Or(d, swarm.NodeAvailabilityActive)))
+	return listen, wire.AvailabilityToProto(availability), err
+}
+
+func (c *call) initSwarm() error {
+	var d swarm.InitRequest
+	if _, err := c.decode(&d); err != nil {
+		return err
+	}
+	listen, availability, err := joining(d.ListenAddr, d.DataPathAddr, d.Availability)
+	spec := swarmnet.DefaultClusterSpec()
+	if err := cmp.Or(err, applySwarmSpec(&spec, d.Spec)); err != nil {
+		return err
+	}
+	if d.DataPathPort > math.MaxUint16 {
+		return invalid("%d is no port for the data path", d.DataPathPort)
+	}
+	spec.DataPathPort, spec.AddrPools = uint16(d.DataPathPort), nil
+	for _, base := range d.DefaultAddrPool {
+		spec.AddrPools = append(spec.AddrPools, swarmnet.AddrPool{Base: base, Size: int(cmp.Or(d.SubnetSize, 24))})
+	}
+	conn, err := c.conn()
+	if err != nil {
+		return err
+	}
+	var made interface{ GetNodeId() string }
+	if d.ForceNewCluster {
+		made, err = pb.NewRecoveryClient(conn).ForceNewCluster(c.ctx,
+			&pb.ForceNewClusterRequest{ListenAddr: listen, AdvertiseAddr: d.AdvertiseAddr})
+	} else {
+		made, err = pb.NewLocalClient(conn).Init(c.ctx, &pb.InitRequest{
+			Spec: wire.ClusterSpecToProto(spec), ListenAddr: listen, AdvertiseAddr: d.AdvertiseAddr,
+			Availability: availability, Autolock: d.AutoLockManagers || d.Spec.EncryptionConfig.AutoLockManagers,
+			CaCert: []byte(d.Spec.CAConfig.SigningCACert), CaKey: []byte(d.Spec.CAConfig.SigningCAKey),
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, made.GetNodeId())
+}
+
+func (c *call) joinSwarm() error {
+	var d swarm.JoinRequest
+	if _, err := c.decode(&d); err != nil {
+		return err
+	}
+	listen, availability, err := joining(d.ListenAddr, d.DataPathAddr, d.Availability)
+	if err != nil {
+		return err
+	}
+	remotes, err := fromProto(d.RemoteAddrs, ops.ManagerAddr)
+	if err != nil {
+		return err
+	}
+	return c.onLocal(func(local pb.LocalClient) (any, error) {
+		return local.JoinCluster(c.ctx, &pb.JoinClusterRequest{
+			Token: d.JoinToken, Remotes: remotes, ListenAddr: listen, AdvertiseAddr: d.AdvertiseAddr,
+			Availability: availability,
+		})
+	})
+}
+
+func (c *call) leaveSwarm() error {
+	return c.onLocal(func(local pb.LocalClient) (any, error) {
+		return local.Leave(c.ctx, &pb.LeaveRequest{Force: c.flag("force")})
+	})
+}
+
+func (c *call) unlock() error {
+	var d swarm.UnlockRequest
+	if _, err := c.decode(&d); err != nil {
+		return err
+	}
+	return c.onLocal(func(local pb.LocalClient) (any, error) {
+		return local.Unlock(c.ctx, &pb.UnlockRequest{UnlockKey: d.UnlockKey})
+	})
+}
+
+// onLocal makes a call to the node's own API, and answers without a body.
+func (c *call) onLocal(do func(pb.LocalClient) (any, error)) error {
+	local, err := c.ops.Local(c.ctx)
+	if err == nil {
+		_, err = do(local)
+	}
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, nil)
+}

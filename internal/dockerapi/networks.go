@@ -1,0 +1,229 @@
+package dockerapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/network"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// networks returns the node's networks and, on a manager, the cluster's.
+func (c *call) networks() (ops.NetworkSet, error) {
+	set, err := c.ops.Networks(c.ctx)
+	if noManager(set.ClusterErr) || wire.ErrorInfoOf(set.ClusterErr).Reason == wire.ReasonLocked {
+		set.ClusterErr = nil
+	}
+	return set, err
+}
+
+func findNetwork(set ops.NetworkSet, ref string) (ops.Network, error) {
+	n, err := set.Find(ref)
+	if ops.IsNotFound(err) {
+		err = notFound("network", ref)
+	}
+	return n, err
+}
+
+// pathNetwork returns the network that the path names.
+func (c *call) pathNetwork() (ops.Network, error) {
+	set, err := c.networks()
+	if err != nil {
+		return ops.Network{}, err
+	}
+	return findNetwork(set, c.ref())
+}
+
+func builtIn(n ops.Network) bool { return n.Predefined() || n.Spec.Ingress }
+
+func (c *call) listNetworks() error {
+	f, err := c.filters("dangling", "driver", "id", "label", "name", "scope", "type")
+	if err != nil {
+		return err
+	}
+	set, err := c.networks()
+	if err == nil && len(f["dangling"]) > 0 {
+		err = c.ops.MarkUsed(c.ctx, set)
+	}
+	if err := cmp.Or(err, set.ClusterErr); err != nil {
+		return err
+	}
+	out := []network.Inspect{}
+	for _, n := range set.All {
+		d, kind := dockerspec.NetworkToDocker(n.Network), "custom"
+		if n.Predefined() {
+			kind = "builtin"
+		}
+		dangling := func(v string) bool {
+			wanted, _ := strconv.ParseBool(v)
+			return wanted == (!n.Used && !builtIn(n))
+		}
+		if f.any("name", func(v string) bool { return matches(v, d.Name) }) && f.begins("id", d.ID) &&
+			f.is("driver", d.Driver) && f.is("scope", d.Scope) && f.is("type", kind) && f.labels("label", d.Labels) &&
+			f.any("dangling", dangling) {
+			out = append(out, network.Inspect{Network: d, Containers: map[string]network.EndpointResource{}})
+		}
+	}
+	return c.reply(http.StatusOK, out)
+}
+
+func (c *call) inspectNetwork() error {
+	n, err := c.pathNetwork()
+	if err != nil {
+		return err
+	}
+	d := network.Inspect{Network: dockerspec.NetworkToDocker(n.Network)}
+	// Services may name the predefined networks, so clients look for them in the scope swarm.
+	if scope := c.query("scope"); scope != "" && scope != d.Scope && !n.Predefined() {
+		return notFound("network", c.ref())
+	}
+	boxes, err := c.ops.Sandboxes(c.ctx)
+	if err != nil {
+		return err
+	}
+	d.Containers = map[string]network.EndpointResource{}
+	for _, s := range boxes {
+		if i := slices.IndexFunc(s.Endpoints, func(e swarmnet.Endpoint) bool { return e.Network == n.ID }); i >= 0 {
+			d.Containers[string(s.ID)] = member(s.Spec.Name, s.Endpoints[i])
+		}
+	}
+	if c.flag("verbose") && !n.Local {
+		if err := c.addServices(&d, n); err != nil {
+			return err
+		}
+	}
+	return c.reply(http.StatusOK, d)
+}
+
+func member(name string, e swarmnet.Endpoint) network.EndpointResource {
+	d := network.EndpointResource{Name: name, EndpointID: string(e.ID), MacAddress: e.MAC[:]}
+	for _, p := range e.Addrs {
+		if p.Addr().Is4() {
+			d.IPv4Address = p
+		} else {
+			d.IPv6Address = p
+		}
+	}
+	return d
+}
+
+// addServices adds the services, their tasks and the nodes of a cluster's network.
+func (c *call) addServices(d *network.Inspect, n ops.Network) error {
+	inspected, err := c.ops.InspectNetwork(c.ctx, n, true)
+	if err != nil {
+		return err
+	}
+	detail, _ := inspected.(ops.NetworkDetail)
+	services, err := c.ops.Services(c.ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range detail.Peers {
+		d.Peers = append(d.Peers, network.PeerInfo(p))
+	}
+	names, tasks := map[string]string{}, map[swarmnet.ServiceID][]network.Task{}
+	for _, h := range detail.Holders {
+		names[h.ID] = h.Name
+	}
+	for _, e := range detail.Endpoints {
+		tasks[e.Service] = append(tasks[e.Service],
+			network.Task{Name: names[string(e.Task)], EndpointID: string(e.ID), EndpointIP: e.Addr(false)})
+	}
+	d.Services = map[string]network.ServiceInfo{}
+	for _, s := range services {
+		info := network.ServiceInfo{Tasks: tasks[s.ID], Ports: []string{}}
+		for _, vip := range s.VIPOn(n.ID) {
+			if vip.Is4() {
+				info.VIP = vip
+			}
+		}
+		if info.VIP.IsValid() || len(info.Tasks) > 0 {
+			d.Services[s.Spec.Name] = info
+		}
+	}
+	return nil
+}
+
+func (c *call) createNetwork() error {
+	var req struct {
+		network.CreateRequest
+		CheckDuplicate bool // names are always unique
+	}
+	warnings, err := c.decode(&req)
+	if err != nil {
+		return err
+	}
+	spec, err := dockerspec.NetworkFromDocker(req.CreateRequest)
+	if err != nil {
+		return err
+	}
+	set, err := c.networks()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(set.All, func(n ops.Network) bool { return strings.EqualFold(n.Spec.Name, spec.Name) }) {
+		return fail(http.StatusConflict, "network with name %s already exists", spec.Name)
+	}
+	if req.EnableIPv6 == nil {
+		spec.IPv6 = c.ops.NeedsIPv6(c.ctx, spec)
+	}
+	id, err := c.ops.CreateNetwork(c.ctx, spec)
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusCreated, network.CreateResponse{ID: id, Warning: strings.Join(warnings, "; ")})
+}
+
+func (c *call) removeNetwork() error {
+	n, err := c.pathNetwork()
+	if err != nil {
+		return err
+	}
+	if n.Predefined() {
+		return fail(http.StatusForbidden, "%s is a pre-defined network and cannot be removed", n.Spec.Name)
+	}
+	if err := c.ops.RemoveNetwork(c.ctx, n); err != nil {
+		return err
+	}
+	return c.reply(http.StatusNoContent, nil)
+}
+
+func (c *call) pruneNetworks() error {
+	f, err := c.filters("label", "label!", "until")
+	if err != nil {
+		return err
+	}
+	until, err := f.until(time.Now())
+	if err != nil {
+		return err
+	}
+	set, err := c.networks()
+	if err == nil {
+		err = c.ops.MarkUsed(c.ctx, set)
+	}
+	if err := cmp.Or(err, set.ClusterErr); err != nil {
+		return err
+	}
+	var report network.PruneReport
+	for _, n := range set.All {
+		spared := len(f["label!"]) > 0 && f.labels("label!", n.Spec.Labels)
+		if n.Used || builtIn(n) || spared || !f.labels("label", n.Spec.Labels) || n.Meta.CreatedAt.After(until) {
+			continue
+		}
+		switch err := c.ops.RemoveNetwork(c.ctx, n); {
+		case err == nil:
+			report.NetworksDeleted = append(report.NetworksDeleted, n.Spec.Name)
+		case !ops.IsNotFound(err) && wire.ErrorInfoOf(err).Reason != wire.ReasonInUse:
+			return err
+		}
+	}
+	return c.reply(http.StatusOK, report)
+}

@@ -1,0 +1,166 @@
+package dockerapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"reflect"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// serviceRequest is the body of a creation or an update.
+type serviceRequest struct {
+	swarm.ServiceSpec
+	Networks []swarm.NetworkAttachmentConfig // older clients have them here
+}
+
+// readSpec returns the spec of the request's body. old is the present one, or the zero value.
+func (c *call) readSpec(old swarmnet.ServiceSpec) (spec swarmnet.ServiceSpec, warnings []string, err error) {
+	var req serviceRequest
+	if warnings, err = c.decode(&req); err != nil {
+		return spec, nil, err
+	}
+	d := req.ServiceSpec
+	if d.Name = cmp.Or(d.Name, old.Name); len(d.TaskTemplate.Networks) == 0 {
+		d.TaskTemplate.Networks = req.Networks
+	}
+	if err := cmp.Or(c.resolveNetworks(d.TaskTemplate.Networks), c.nameSecrets(d.TaskTemplate)); err != nil {
+		return spec, nil, err
+	}
+	dockerspec.SetSecretIDs(d.TaskTemplate, dockerspec.Versions(old.Task))
+	spec, notes, err := dockerspec.FromDocker(d, old)
+	if err != nil {
+		return spec, nil, err
+	}
+	spec.DockerForm = dockerspec.Form(d, spec)
+	for _, n := range notes {
+		warnings = append(warnings, n.Text)
+	}
+	c.ops.Logins = func(_ context.Context, host string) (swarmnet.Login, error) { return c.login(host) }
+	return spec, warnings, nil
+}
+
+// resolveNetworks replaces names by ids, as the stored spec has them.
+func (c *call) resolveNetworks(list []swarm.NetworkAttachmentConfig) error {
+	if len(list) == 0 {
+		return nil
+	}
+	set, err := c.ops.Networks(c.ctx)
+	if err := cmp.Or(err, set.ClusterErr); err != nil {
+		return err
+	}
+	for i, a := range list {
+		n, err := findNetwork(set, a.Target)
+		if err := cmp.Or(err, n.ForServices()); err != nil {
+			return err
+		}
+		list[i].Target = string(n.ID)
+	}
+	return nil
+}
+
+// nameSecrets completes the references that only have an id.
+func (c *call) nameSecrets(t swarm.TaskSpec) (err error) {
+	complete := func(kind swarmnet.SecretKind, name *string, id string) {
+		if *name == "" && err == nil {
+			var s swarmnet.Secret
+			s, err = c.secret(kind, id)
+			*name = s.Name
+		}
+	}
+	if t.ContainerSpec == nil {
+		return nil
+	}
+	for _, r := range t.ContainerSpec.Secrets {
+		if r != nil {
+			complete(swarmnet.KindSecret, &r.SecretName, r.SecretID)
+		}
+	}
+	for _, r := range t.ContainerSpec.Configs {
+		if r != nil {
+			complete(swarmnet.KindConfig, &r.ConfigName, r.ConfigID)
+		}
+	}
+	return err
+}
+
+func (c *call) createService() error {
+	spec, warnings, err := c.readSpec(swarmnet.ServiceSpec{})
+	if err != nil {
+		return err
+	}
+	s, err := c.ops.CreateService(c.ctx, &spec, func() (err error) {
+		if spec.Name == "" {
+			spec.Name, err = c.ops.FreeServiceName(c.ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusCreated, swarm.ServiceCreateResponse{ID: s.GetId(), Warnings: warnings})
+}
+
+func (c *call) updateService() error {
+	s, err := c.service(c.ref())
+	if err != nil {
+		return err
+	}
+	if err := c.checkVersion(s.Meta, s.SpecUpdated); err != nil {
+		return err
+	}
+	switch rollback := c.query("rollback"); rollback {
+	case "", "none":
+	case "previous":
+		return c.rollBack(s)
+	default:
+		return invalid("rollback=%s is not possible: previous or none is wanted", rollback)
+	}
+	next, warnings, err := c.readSpec(s.Spec)
+	if err != nil {
+		return err
+	}
+	_, err = c.ops.ChangeService(c.ctx, string(s.ID), func(spec *swarmnet.ServiceSpec) error {
+		if !reflect.DeepEqual(*spec, s.Spec) {
+			return errStale
+		}
+		*spec = next
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{Warnings: warnings})
+}
+
+func (c *call) rollBack(s ops.Service) error {
+	control, err := c.control()
+	if err != nil {
+		return err
+	}
+	if _, err := control.RollbackService(c.ctx, &pb.ObjectRef{Ref: string(s.ID)}); err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{})
+}
+
+func (c *call) removeService() error {
+	s, err := c.service(c.ref())
+	if err != nil {
+		return err
+	}
+	control, err := c.control()
+	if err != nil {
+		return err
+	}
+	if _, err := control.RemoveService(c.ctx, &pb.ObjectRef{Ref: string(s.ID)}); err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, nil)
+}

@@ -1,0 +1,175 @@
+package dockerapi
+
+import (
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+func (c *call) listServices() error {
+	f, err := c.filters("id", "label", "mode", "name", "runtime")
+	if err != nil {
+		return err
+	}
+	control, err := c.control()
+	if err != nil {
+		return err
+	}
+	list, err := control.ListServices(c.ctx, &pb.ListServicesRequest{IdPrefixes: f["id"], Labels: f["label"]})
+	if err != nil {
+		return err
+	}
+	var services []ops.Service
+	for _, m := range list.GetServices() {
+		spec := m.GetSpec()
+		named := f.any("name", func(v string) bool {
+			return strings.HasPrefix(strings.ToLower(spec.GetName()), strings.ToLower(v))
+		})
+		if !named || !f.labels("label", spec.GetLabels()) || !f.is("runtime", string(swarm.RuntimeContainer)) {
+			continue
+		}
+		var s ops.Service
+		if s.Service, err = wire.ServiceFromProto(m); err == nil && c.flag("status") {
+			s.Status, err = wire.ServiceStatusFromProto(m.GetStatus())
+		}
+		if err != nil {
+			return err
+		}
+		if f.is("mode", s.Spec.Mode.String()) {
+			services = append(services, s)
+		}
+	}
+	out, err := c.showServices(control, services...)
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, out)
+}
+
+func (c *call) inspectService() error {
+	control, err := c.control()
+	if err != nil {
+		return err
+	}
+	s, err := c.service(c.ref())
+	if err != nil {
+		return err
+	}
+	out, err := c.showServices(control, s)
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, out[0])
+}
+
+// service returns a service that is not being removed.
+func (c *call) service(ref string) (ops.Service, error) {
+	s, err := c.ops.Service(c.ctx, ref)
+	if ops.IsNotFound(err) || err == nil && s.Removing {
+		return s, notFound("service", ref)
+	}
+	return s, err
+}
+
+// notFound has the words that clients look for.
+func notFound(kind, ref string) error { return fail(http.StatusNotFound, "%s %s not found", kind, ref) }
+
+func (c *call) showServices(control pb.ControlClient, services ...ops.Service) ([]swarm.Service, error) {
+	r := newRelated()
+	for _, s := range services {
+		for _, v := range s.VIPs {
+			r.needNetwork(v.Network)
+		}
+		if r.needSecrets(s.Spec.Task); s.Previous != nil {
+			r.needSecrets(s.Previous.Task)
+		}
+	}
+	if err := r.read(c, control); err != nil {
+		return nil, err
+	}
+	translate, withStatus := dockerspec.ToDocker, c.flag("status")
+	if c.flag("insertDefaults") {
+		translate = dockerspec.WithDefaults
+	}
+	spec := func(s swarmnet.ServiceSpec) swarm.ServiceSpec {
+		d := translate(s)
+		dockerspec.SetSecretIDs(d.TaskTemplate, r.secretID)
+		if d.Labels == nil {
+			d.Labels = map[string]string{}
+		}
+		return d
+	}
+	out := make([]swarm.Service, len(services))
+	for i, s := range services {
+		d := &out[i]
+		*d = swarm.Service{ID: string(s.ID), Meta: meta(s.Meta), Spec: spec(s.Spec)}
+		d.Endpoint = swarm.Endpoint{Ports: dockerspec.Ports(s.Ports), VirtualIPs: r.virtualIPs(s.VIPs)}
+		if d.Spec.EndpointSpec != nil {
+			d.Endpoint.Spec = *d.Spec.EndpointSpec
+		}
+		if s.Previous != nil {
+			d.PreviousSpec = new(spec(*s.Previous))
+		}
+		if s.Spec.Mode.IsJob() {
+			d.JobStatus = jobStatus(s.Service)
+		} else {
+			d.UpdateStatus = updateStatus(s.Service)
+		}
+		if n := s.Status; withStatus {
+			d.ServiceStatus = &swarm.ServiceStatus{
+				RunningTasks: uint64(n.Running), DesiredTasks: uint64(n.Desired), CompletedTasks: uint64(n.Completed),
+			}
+		}
+	}
+	return out, nil
+}
+
+// virtualIPs leaves IPv6 out, because proxies take the last address of a network.
+func (r related) virtualIPs(vips []swarmnet.VIP) (out []swarm.EndpointVirtualIP) {
+	for _, v := range vips {
+		for _, s := range r.networks[v.Network].Subnets {
+			if v.Addr.Is4() && s.Prefix.Contains(v.Addr) {
+				addr := netip.PrefixFrom(v.Addr, s.Prefix.Bits())
+				out = append(out, swarm.EndpointVirtualIP{NetworkID: string(v.Network), Addr: addr})
+			}
+		}
+	}
+	return out
+}
+
+func jobStatus(s swarmnet.Service) *swarm.JobStatus {
+	status := &swarm.JobStatus{JobIteration: swarm.Version{Index: s.Update.SpecVersion}, LastExecution: s.Update.Started}
+	if status.LastExecution.IsZero() {
+		status.LastExecution = s.Meta.CreatedAt
+	}
+	return status
+}
+
+// updateStatus returns nil for a rollout that has stopped before the last change, because clients would take it for the
+// result of that change.
+func updateStatus(s swarmnet.Service) *swarm.UpdateStatus {
+	u := s.Update
+	if u.State == swarmnet.UpdateNone || changedSinceRollout(s) {
+		return nil
+	}
+	d := &swarm.UpdateStatus{State: swarm.UpdateState(u.State.String()), StartedAt: &u.Started, Message: u.Message}
+	if !u.Completed.IsZero() {
+		d.CompletedAt = &u.Completed
+	}
+	return d
+}
+
+// changedSinceRollout reports whether a rollout has ended or was paused, and the spec has been changed since it began.
+func changedSinceRollout(s swarmnet.Service) bool {
+	u := s.Update
+	underWay := u.State == swarmnet.UpdateRunning || u.State == swarmnet.UpdateRollingBack
+	return !underWay && u.SpecVersion != 0 && u.SpecVersion != s.SpecVersion
+}

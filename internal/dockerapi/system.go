@@ -1,0 +1,138 @@
+package dockerapi
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"runtime"
+	"time"
+
+	"github.com/moby/moby/api/types/registry"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/api/types/system"
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// engineVersion begins with the release of Docker that has this API, because clients compare it with others.
+const engineVersion = "27.5.0-swarmnet"
+
+func (c *call) nodeInfo() (*pb.InfoResponse, error) {
+	local, err := c.ops.Local(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	return local.Info(c.ctx, &pb.InfoRequest{})
+}
+
+func manages(i *pb.InfoResponse) bool {
+	return i.GetRole() == pb.Role_ROLE_MANAGER && i.GetState() == string(swarm.LocalNodeStateActive)
+}
+
+func (c *call) ping() error {
+	i, err := c.nodeInfo()
+	if err != nil {
+		return err
+	}
+	state := i.GetState()
+	if manages(i) {
+		state += "/manager"
+	} else if state == string(swarm.LocalNodeStateActive) {
+		state += "/worker"
+	}
+	c.Header().Set("Swarm", state)
+	c.Header().Set("Docker-Experimental", "false")
+	c.Header().Set("Cache-Control", "no-cache, no-store, must-revalidate")
+	c.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	_ = c.reply(http.StatusOK, nil)
+	_, err = c.Write([]byte("OK"))
+	return err
+}
+
+func (c *call) version() error {
+	i, err := c.nodeInfo()
+	if err != nil {
+		return err
+	}
+	v := system.VersionResponse{
+		Platform: system.PlatformInfo{Name: "swarmnet"}, Version: engineVersion,
+		APIVersion: apiVersion(newestMinor), MinAPIVersion: apiVersion(oldestMinor),
+		Os: runtime.GOOS, Arch: runtime.GOARCH, GitCommit: i.GetCommit(), GoVersion: i.GetGoVersion(),
+		KernelVersion: i.GetKernel(),
+	}
+	v.Components = []system.ComponentVersion{
+		{Name: "Engine", Version: v.Version, Details: map[string]string{
+			"ApiVersion": v.APIVersion, "MinAPIVersion": v.MinAPIVersion, "Os": v.Os, "Arch": v.Arch,
+			"GitCommit": v.GitCommit, "GoVersion": v.GoVersion, "KernelVersion": v.KernelVersion,
+			"Experimental": "false",
+		}},
+		{Name: "swarmnet", Version: i.GetVersion()},
+	}
+	return c.reply(http.StatusOK, v)
+}
+
+func (c *call) info() error {
+	i, err := c.nodeInfo()
+	if err != nil {
+		return err
+	}
+	boxes, err := c.ops.Sandboxes(c.ctx)
+	if err != nil {
+		return err
+	}
+	var host unix.Sysinfo_t
+	if err := unix.Sysinfo(&host); err != nil {
+		return err
+	}
+	out := system.Info{
+		ID: cmp.Or(i.GetNodeId(), i.GetHostname()), Name: i.GetHostname(), ServerVersion: engineVersion,
+		Containers: len(boxes), Driver: "containerd", DriverStatus: [][2]string{}, LoggingDriver: "json-file",
+		Plugins: system.PluginsInfo{
+			Volume: []string{"local"}, Network: driver.Makeable(), Log: []string{"json-file", "local"},
+		},
+		MemoryLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, PidsLimit: true, IPv4Forwarding: true,
+		SystemTime: time.Now().Format(time.RFC3339Nano), KernelVersion: i.GetKernel(), CgroupDriver: "cgroupfs",
+		OperatingSystem: "Linux", OSType: runtime.GOOS, Architecture: dockerspec.Machine(runtime.GOARCH),
+		NCPU: runtime.NumCPU(), MemTotal: int64(host.Totalram) * int64(host.Unit),
+		IndexServerAddress: "https://index.docker.io/v1/", RegistryConfig: &registry.ServiceConfig{},
+		Labels: []string{}, LiveRestoreEnabled: true, DefaultRuntime: "runc",
+		Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: []string{}, CDISpecDirs: []string{},
+		Swarm: c.membership(i),
+	}
+	for _, s := range boxes {
+		if s.State == swarmnet.SandboxRunning {
+			out.ContainersRunning++
+		}
+	}
+	out.ContainersStopped = out.Containers - out.ContainersRunning
+	if conn, err := c.conn(); err == nil {
+		images, _ := pb.NewImagesClient(conn).ListImages(c.ctx, &pb.ListImagesRequest{}) // none without containerd
+		out.Images = len(images.GetImages())
+	}
+	return c.reply(http.StatusOK, out)
+}
+
+func (c *call) membership(i *pb.InfoResponse) swarm.Info {
+	out := swarm.Info{
+		NodeID: i.GetNodeId(), LocalNodeState: swarm.LocalNodeState(i.GetState()), ControlAvailable: manages(i),
+		Error: i.GetError(), Nodes: int(i.GetNodeCount()), Managers: int(i.GetManagerCount()),
+	}
+	out.NodeAddr, _, _ = net.SplitHostPort(i.GetAdvertiseAddr())
+	for _, addr := range i.GetManagers() {
+		out.RemoteManagers = append(out.RemoteManagers, swarm.Peer{Addr: addr})
+	}
+	if !manages(i) {
+		return out
+	}
+	cluster, err := c.cluster()
+	if err != nil {
+		_, out.Error = describe(err)
+		return out
+	}
+	out.Cluster = new(clusterInfo(cluster))
+	return out
+}

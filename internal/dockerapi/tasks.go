@@ -1,0 +1,171 @@
+package dockerapi
+
+import (
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// serviceMap has services by their ids.
+type serviceMap map[swarmnet.ServiceID]swarmnet.Service
+
+func (c *call) listTasks() error {
+	f, err := c.filters("desired-state", "id", "label", "name", "node", "runtime", "service", "_up-to-date")
+	if err != nil {
+		return err
+	}
+	for _, state := range f["desired-state"] {
+		known := []string{"running", "shutdown", "accepted", "ready", "complete", "remove"}
+		if !slices.Contains(known, strings.ToLower(state)) {
+			return invalid("invalid desired-state filter '%s': there are %s", state, strings.Join(known, ", "))
+		}
+	}
+	control, err := c.control()
+	if err != nil {
+		return err
+	}
+	services, err := c.resolveTaskFilters(control, f)
+	if err != nil {
+		return err
+	}
+	req := &pb.ListTasksRequest{IdPrefixes: f["id"], NamePrefixes: f["name"]}
+	if len(f["service"]) == 1 {
+		req.Service = f["service"][0]
+	}
+	if len(f["node"]) == 1 {
+		req.Node = f["node"][0]
+	}
+	list, err := control.ListTasks(c.ctx, req)
+	if err != nil {
+		return err
+	}
+	tasks, err := fromProto(list.GetTasks(), wire.TaskFromProto)
+	if err != nil {
+		return err
+	}
+	endpoints, err := fromProto(list.GetEndpoints(), wire.EndpointFromProto)
+	if err != nil {
+		return err
+	}
+	if services == nil {
+		if services, err = c.servicesFor(control, f); err != nil {
+			return err
+		}
+	}
+	tasks = slices.DeleteFunc(tasks, func(t swarmnet.Task) bool { return !f.matchTask(t, services[t.In()]) })
+	out, err := c.showTasks(control, services, tasks, endpoints)
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, out)
+}
+
+// resolveTaskFilters replaces the names of services and nodes by their ids. It returns the services, if f names some.
+func (c *call) resolveTaskFilters(control pb.ControlClient, f filters) (services serviceMap, err error) {
+	for i, ref := range f["service"] {
+		s, err := c.service(ref)
+		if err != nil {
+			return nil, err
+		}
+		if services == nil {
+			services = serviceMap{}
+		}
+		services[s.ID], f["service"][i] = s.Service, string(s.ID)
+	}
+	for i, ref := range f["node"] {
+		n, err := c.findNode(control, ref)
+		if err != nil {
+			return nil, err
+		}
+		f["node"][i] = string(n.ID)
+	}
+	return services, nil
+}
+
+// servicesFor returns the services that matter for a list of tasks: the jobs, and for some filters all.
+func (c *call) servicesFor(control pb.ControlClient, f filters) (serviceMap, error) {
+	req := &pb.ListServicesRequest{}
+	if len(f["label"]) == 0 && len(f["_up-to-date"]) == 0 {
+		req.Modes = []pb.ServiceMode{pb.ServiceMode_SERVICE_MODE_REPLICATED_JOB, pb.ServiceMode_SERVICE_MODE_GLOBAL_JOB}
+	}
+	list, err := control.ListServices(c.ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	services, err := fromProto(list.GetServices(), wire.ServiceFromProto)
+	out := serviceMap{}
+	for _, s := range services {
+		out[s.ID] = s
+	}
+	return out, err
+}
+
+// matchTask applies the filters that the managers lack. s is the task's service, or the zero value.
+func (f filters) matchTask(t swarmnet.Task, s swarmnet.Service) bool {
+	labels := s.Spec.Labels
+	if s.ID == "" { // `docker stack rm` waits for the tasks of removed services
+		labels = t.Spec.Labels
+	}
+	desired := string(desiredState(t, s))
+	return t.In() != "" && f.is("service", string(t.In())) && f.is("node", string(t.Node)) &&
+		f.labels("label", labels) && f.is("runtime", string(swarm.RuntimeContainer)) &&
+		f.any("desired-state", func(v string) bool { return strings.EqualFold(v, desired) }) &&
+		f.any("_up-to-date", func(v string) bool { return v != "true" || upToDate(t, s) })
+}
+
+// upToDate reports whether no rollout will replace a task. One that was paused before the last change replaces none.
+func upToDate(t swarmnet.Task, s swarmnet.Service) bool {
+	return !t.Displaced && (t.SpecVersion == s.SpecVersion || t.Member != "" ||
+		!s.Update.Settled() && changedSinceRollout(s) ||
+		reflect.DeepEqual(t.Spec, s.Spec.Task) && reflect.DeepEqual(t.Networks, s.Spec.Networks))
+}
+
+// desiredState returns shutdown for a task that drains, so that proxies stop using it.
+func desiredState(t swarmnet.Task, s swarmnet.Service) swarm.TaskState {
+	job := s.Spec.Mode.IsJob()
+	switch {
+	case t.Desired == swarmnet.DesireRemove:
+		return swarm.TaskStateRemove
+	case job && (t.Wanted() || t.Status.State == swarmnet.TaskComplete):
+		return swarm.TaskStateComplete
+	case !t.Wanted():
+		return swarm.TaskStateShutdown
+	}
+	return swarm.TaskState(t.Desired.String())
+}
+
+func (c *call) task(ref string) (ops.TaskDetail, error) {
+	t, err := c.ops.Task(c.ctx, ref)
+	if ops.IsNotFound(err) || err == nil && t.In() == "" {
+		return t, notFound("task", ref)
+	}
+	return t, err
+}
+
+func (c *call) inspectTask() error {
+	control, err := c.control()
+	if err != nil {
+		return err
+	}
+	t, err := c.task(c.ref())
+	if err != nil {
+		return err
+	}
+	s, err := c.ops.Service(c.ctx, string(t.In()))
+	if err != nil && !ops.IsNotFound(err) {
+		return err
+	}
+	out, err := c.showTasks(control, serviceMap{s.ID: s.Service}, []swarmnet.Task{t.Task}, t.Endpoints)
+	if err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, out[0])
+}

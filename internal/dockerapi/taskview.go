@@ -1,0 +1,89 @@
+package dockerapi
+
+import (
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (c *call) showTasks(control pb.ControlClient, services serviceMap, tasks []swarmnet.Task,
+	endpoints []swarmnet.Endpoint,
+) ([]swarm.Task, error) {
+	r, ofTask := newRelated(), map[swarmnet.TaskID][]swarmnet.Endpoint{}
+	for _, e := range endpoints {
+		ofTask[e.Task] = append(ofTask[e.Task], e)
+	}
+	for _, t := range tasks {
+		r.needSecrets(t.Spec)
+		for _, e := range ofTask[t.ID] {
+			r.needNetwork(e.Network)
+		}
+	}
+	if err := r.read(c, control); err != nil {
+		return nil, err
+	}
+	networks := map[swarmnet.NetworkID]swarm.Network{}
+	for id, n := range r.networks {
+		networks[id] = networkOfTask(n)
+	}
+	out := make([]swarm.Task, len(tasks))
+	for i, t := range tasks {
+		out[i] = showTask(t, services[t.In()])
+		dockerspec.SetSecretIDs(out[i].Spec, r.secretID)
+		for _, e := range ofTask[t.ID] {
+			a := swarm.NetworkAttachment{Network: networks[e.Network]}
+			for _, p := range e.Addrs {
+				if p.Addr().Is4() { // proxies take the last address
+					a.Addresses = append(a.Addresses, p)
+				}
+			}
+			out[i].NetworksAttachments = append(out[i].NetworksAttachments, a)
+		}
+	}
+	return out, nil
+}
+
+func showTask(t swarmnet.Task, s swarmnet.Service) swarm.Task {
+	d := swarm.Task{
+		ID: string(t.ID), Meta: meta(t.Meta), Annotations: annotations("", nil),
+		Spec:      dockerspec.ToDocker(swarmnet.ServiceSpec{Task: t.Spec, Networks: t.Networks}).TaskTemplate,
+		ServiceID: string(t.In()), Slot: int(t.Slot), NodeID: string(t.Node), DesiredState: desiredState(t, s),
+		Status: swarm.TaskStatus{
+			Timestamp: t.Status.At, State: swarm.TaskState(t.Status.State.String()), Message: t.Status.Message,
+			Err: t.Status.Err,
+		},
+	}
+	if t.Status.State >= swarmnet.TaskStarting {
+		d.Status.ContainerStatus = &swarm.ContainerStatus{
+			ContainerID: string(t.ID), PID: t.Status.PID, ExitCode: t.Status.ExitCode,
+		}
+	}
+	if t.Status.State == swarmnet.TaskRunning {
+		inMesh := func(p swarmnet.PortSpec) bool { return p.Mode != swarmnet.PublishHost }
+		d.Status.PortStatus.Ports = dockerspec.Ports(slices.DeleteFunc(t.Ports, inMesh))
+	}
+	if s.Spec.Mode.IsJob() {
+		d.JobIteration = &swarm.Version{Index: min(t.SpecVersion, s.Update.SpecVersion)}
+	}
+	return d
+}
+
+func networkOfTask(n swarmnet.Network) swarm.Network {
+	s := n.Spec
+	ipam := &swarm.IPAMOptions{Driver: swarm.Driver{Name: "default"}}
+	for _, sub := range n.Subnets {
+		ipam.Configs = append(ipam.Configs, swarm.IPAMConfig{Subnet: sub.Prefix, Range: sub.Range, Gateway: sub.Gateway})
+	}
+	return swarm.Network{
+		ID: string(n.ID), Meta: meta(n.Meta), IPAMOptions: ipam,
+		DriverState: swarm.Driver{Name: s.Driver, Options: dockerspec.NetworkOptions(n)},
+		Spec: swarm.NetworkSpec{
+			Annotations: annotations(s.Name, s.Labels), DriverConfiguration: &swarm.Driver{Name: s.Driver},
+			IPv6Enabled: s.IPv6, Internal: s.Internal, Attachable: s.Attachable, Ingress: s.Ingress, Scope: "swarm",
+		},
+	}
+}

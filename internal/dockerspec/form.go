@@ -1,0 +1,140 @@
+package dockerspec
+
+import (
+	"bytes"
+	"encoding/json"
+	"hash/crc32"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Docker's clients expect to read what they have written, but the translation loses spellings, absent defaults and
+// settings without an effect. ServiceSpec.DockerForm has these as a JSON list of the type spelling.
+
+// spelling is one field as a client has written it. It only applies while swarmnet's own value stays the same.
+type spelling struct {
+	Path    string          `json:"p"`
+	Ours    uint32          `json:"o"` // checksum of swarmnet's own value
+	Written json.RawMessage `json:"w"`
+}
+
+// maxForm is the size of the largest DockerForm, in bytes. Further spellings are lost.
+const maxForm = 16 << 10
+
+// Form returns the DockerForm for s, which FromDocker has made of d.
+func Form(d swarm.ServiceSpec, s swarmnet.ServiceSpec) string {
+	ours := plain(s)
+	// Docker completes these, too.
+	d.Name, d.Mode, d.EndpointSpec = ours.Name, ours.Mode, ours.EndpointSpec
+	if c := d.TaskTemplate.ContainerSpec; c != nil {
+		d.TaskTemplate.ContainerSpec = new(*c)
+	}
+	noID := func(swarmnet.SecretKind, string) string { return "" }
+	SetSecretIDs(d.TaskTemplate, noID)
+	SetSecretIDs(ours.TaskTemplate, noID)
+	var form []spelling
+	size := 0
+	differences(reflect.ValueOf(ours), reflect.ValueOf(d), "", func(sp spelling) {
+		if n := size + len(sp.Path) + len(sp.Written) + len(`{"p":"","o":4294967295,"w":},`); n < maxForm {
+			form, size = append(form, sp), n
+		}
+	})
+	if form == nil {
+		return ""
+	}
+	return string(encoded(reflect.ValueOf(form)))
+}
+
+func differences(ours, written reflect.Value, path string, report func(spelling)) {
+	switch kind := ours.Kind(); {
+	case kind == reflect.Pointer && !ours.IsNil() && !written.IsNil() && ours.Elem().Kind() == reflect.Struct:
+		differences(ours.Elem(), written.Elem(), path, report)
+	case kind == reflect.Struct:
+		for f := range ours.Type().Fields() {
+			at := strings.TrimPrefix(path+"."+f.Name, ".")
+			differences(ours.FieldByIndex(f.Index), written.FieldByIndex(f.Index), at, report)
+		}
+	case (kind == reflect.Slice || kind == reflect.Map) && ours.Len()+written.Len() == 0:
+	case kind == reflect.String && written.IsZero(): // Docker, too, shows the default of an enumeration
+	case !bytes.Equal(encoded(ours), encoded(written)):
+		report(spelling{path, crc32.ChecksumIEEE(encoded(ours)), encoded(written)})
+	}
+}
+
+func encoded(v reflect.Value) []byte {
+	text, _ := json.Marshal(v.Interface()) // it fails only for a ratio that is no number, and then shows no difference
+	return text
+}
+
+// ToDocker returns as much of a spec as Docker can say, as a client of Docker's API has last written it. A program of
+// the host has no image, and an external service no replicas.
+func ToDocker(s swarmnet.ServiceSpec) swarm.ServiceSpec { return spelled(s, false) }
+
+// WithDefaults is ToDocker with the defaults of the settings that the client has left out.
+func WithDefaults(s swarmnet.ServiceSpec) swarm.ServiceSpec { return spelled(s, true) }
+
+func spelled(s swarmnet.ServiceSpec, defaults bool) swarm.ServiceSpec {
+	d := plain(s)
+	var form []spelling
+	if s.DockerForm == "" || json.Unmarshal([]byte(s.DockerForm), &form) != nil {
+		return d
+	}
+	SetSecretIDs(d.TaskTemplate, func(swarmnet.SecretKind, string) string { return "" })
+	for _, sp := range form {
+		v, ok := field(reflect.ValueOf(&d), sp.Path)
+		if !ok || crc32.ChecksumIEEE(encoded(v)) != sp.Ours {
+			continue
+		}
+		written := reflect.New(v.Type())
+		if json.Unmarshal(sp.Written, written.Interface()) == nil && !(defaults && written.Elem().IsZero()) {
+			v.Set(written.Elem())
+		}
+	}
+	SetSecretIDs(d.TaskTemplate, Versions(s.Task))
+	return d
+}
+
+// field returns the value at a path, if it exists and may be set.
+func field(v reflect.Value, path string) (reflect.Value, bool) {
+	for name := range strings.SplitSeq(path, ".") {
+		if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
+			return v, false
+		}
+		v = v.FieldByName(name)
+	}
+	return v, v.CanSet()
+}
+
+// Versions returns a function for SetSecretIDs that gives the versions which a task has, or else the empty id.
+func Versions(t swarmnet.TaskSpec) func(swarmnet.SecretKind, string) string {
+	return func(kind swarmnet.SecretKind, name string) string {
+		i := slices.IndexFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return r.Kind == kind && r.Name == name })
+		if i < 0 {
+			return ""
+		}
+		return string(t.Secrets[i].Version)
+	}
+}
+
+// SetSecretIDs gives the container of d new references to its secrets and configs, with the ids for their names.
+func SetSecretIDs(d swarm.TaskSpec, id func(kind swarmnet.SecretKind, name string) string) {
+	c := d.ContainerSpec
+	if c == nil {
+		return
+	}
+	c.Secrets = each(c.Secrets, func(p *swarm.SecretReference) *swarm.SecretReference {
+		r := value(p)
+		r.SecretID = id(swarmnet.KindSecret, r.SecretName)
+		return &r
+	})
+	c.Configs = each(c.Configs, func(p *swarm.ConfigReference) *swarm.ConfigReference {
+		r := value(p)
+		r.ConfigID = id(swarmnet.KindConfig, r.ConfigName)
+		return &r
+	})
+}
