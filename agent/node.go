@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/agent/session"
@@ -33,6 +34,14 @@ func (a *Agent) Signal(id swarmnet.TaskID, signal string) error {
 // Join attaches files to the output of a running task or sandbox of this node.
 func (a *Agent) Join(id swarmnet.TaskID, stdout, stderr *os.File) (executor.Attachment, error) {
 	return a.parts.executor.Attach(id, stdout, stderr)
+}
+
+// ExpectJoin announces a Join for the next run of a sandbox. See process.Executor.Expect.
+func (a *Agent) ExpectJoin(id swarmnet.TaskID) (started <-chan struct{}, done func()) {
+	if e, ok := a.parts.executor.(*process.Executor); ok {
+		return e.Expect(id)
+	}
+	return nil, func() {}
 }
 
 // Processes returns the processes of a running task or sandbox of this node.

@@ -3,12 +3,16 @@ package daemon
 import (
 	"context"
 	"errors"
+	"sync"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/local"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 func (s *localServer) Attach(stream execServer) error {
@@ -31,8 +35,17 @@ func (s *localServer) Attach(stream execServer) error {
 	if err != nil {
 		return err
 	}
+	ready := func() {}
 	if sb.State != swarmnet.SandboxRunning {
-		return notRunning(sb)
+		if !start.GetAwait() || taskOf(sb) != "" {
+			return notRunning(sb)
+		}
+		started, done := a.ExpectJoin(sb.ID)
+		ready = sync.OnceFunc(done)
+		defer ready()
+		if err := s.awaitStart(stream, sb, started); err != nil {
+			return err
+		}
 	}
 	ends := &stdio{typed: make(chan []byte, 64)}
 	defer ends.close()
@@ -59,8 +72,31 @@ func (s *localServer) Attach(stream execServer) error {
 	}
 	ends.resize(start.GetSize())
 	joined.Resized()
-	return ends.serve(stream, signalledProcess{joined.Process, func(name string) error { return s.signal(stream.Context(), sb, name) }})
+	ready()
+	signal := func(name string) error { return s.signal(stream.Context(), sb, name) }
+	return exit(stream, &pb.ExecExit{Code: ends.serve(stream, signalledProcess{joined.Process, signal})})
 }
+
+// awaitStart accepts an attachment, and waits until the sandbox has started, has failed to start, or is removed.
+func (s *localServer) awaitStart(stream execServer, was swarmnet.Sandbox, started <-chan struct{}) error {
+	accept(stream)
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	go func() {
+		select {
+		case <-started:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	_ = s.await(ctx, was.ID, func(now local.Sandbox) bool { // the start may have begun before ExpectJoin
+		return now.State == swarmnet.SandboxRunning || now.Finished.After(was.Finished)
+	})
+	return stream.Context().Err()
+}
+
+// accept sends the headers of a stream, so that the client need not wait for a message to know that it has begun.
+func accept(stream grpc.ServerStream) { _ = stream.SendHeader(nil) } // fails if they were sent before
 
 // signalledProcess is a process whose signals are sent through localServer.signal, which records them in the sandbox's
 // state.

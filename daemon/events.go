@@ -23,6 +23,7 @@ func (s *localServer) Events(req *pb.EventsRequest, stream grpc.ServerStreamingS
 	if since.IsZero() {
 		after = s.d.local.LastEvent()
 	}
+	accept(stream)
 	for {
 		over := ctx.Err() != nil // then send the events up to now and return
 		events, last, more := s.d.local.Events(after)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -30,19 +31,16 @@ func (s *localServer) Exec(stream execServer) error {
 	if start == nil {
 		return badRequest(errors.New("the first message of an exec says what to start"))
 	}
-	a, err := s.d.awaitAgent(stream.Context())
+	a, sb, err := s.execTarget(stream.Context(), start.GetRef())
 	if err != nil {
 		return err
 	}
-	if err := s.notAdopted(start.GetRef()); err != nil {
-		return err
-	}
-	sb, err := s.find(a, start.GetRef())
-	if err != nil {
-		return err
-	}
-	if sb.State != swarmnet.SandboxRunning {
-		return notRunning(sb)
+	result := &pb.ExecExit{Code: 126} // unless it starts
+	if start.GetPrepared() != "" {
+		if err := s.execs.begin(start.GetPrepared()); err != nil {
+			return err
+		}
+		defer s.execs.end(start.GetPrepared(), result)
 	}
 	ends, err := openStdio(start)
 	if err != nil {
@@ -54,17 +52,39 @@ func (s *localServer) Exec(stream execServer) error {
 	ends.closeTheirs()
 	switch {
 	case errors.Is(err, executor.ErrNotFound):
-		return exit(stream, 127, err.Error())
+		result.Code = 127
+		fallthrough
 	case errors.Is(err, executor.ErrNotExecutable):
-		return exit(stream, 126, err.Error())
+		result.Err = err.Error()
+		return exit(stream, result)
 	case err != nil:
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
-	return ends.serve(stream, p)
+	s.execs.follow(start.GetPrepared(), func(size *pb.WindowSize) {
+		ends.resize(size)
+		p.Resized()
+	})
+	result.Code = ends.serve(stream, p)
+	return exit(stream, result)
 }
 
-// serve connects the stream with the process until either of them ends.
-func (s *stdio) serve(stream execServer, p executor.Process) error {
+// execTarget returns a sandbox in which commands can run.
+func (s *localServer) execTarget(ctx context.Context, ref string) (a *agent.Agent, sb swarmnet.Sandbox, err error) {
+	if a, err = s.d.awaitAgent(ctx); err != nil {
+		return nil, sb, err
+	}
+	if err := s.notAdopted(ref); err != nil {
+		return nil, sb, err
+	}
+	if sb, err = s.find(a, ref); err == nil && sb.State != swarmnet.SandboxRunning {
+		err = notRunning(sb)
+	}
+	return a, sb, err
+}
+
+// serve connects the stream with the process until either of them ends. It returns the exit status.
+func (s *stdio) serve(stream execServer, p executor.Process) int32 {
+	accept(stream)
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	go func() { // ends with the stream, because Recv then fails
@@ -77,14 +97,14 @@ func (s *stdio) serve(stream execServer, p executor.Process) error {
 	code := p.Wait(ctx)
 	s.drain()
 	copied.Wait()
+	return int32(code)
+}
+
+func exit(stream execServer, result *pb.ExecExit) error {
 	if err := stream.Context().Err(); err != nil {
 		return err
 	}
-	return exit(stream, code, "")
-}
-
-func exit(stream execServer, code int, why string) error {
-	return stream.Send(&pb.ExecResponse{Message: &pb.ExecResponse_Exit{Exit: &pb.ExecExit{Code: int32(code), Err: why}}})
+	return stream.Send(&pb.ExecResponse{Message: &pb.ExecResponse_Exit{Exit: result}})
 }
 
 // stdio has both ends of a command's standard files.

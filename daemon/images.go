@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -46,7 +47,7 @@ func imagesToProto(all ...containerd.Image) (out []*pb.Image) {
 	for _, im := range all {
 		m := &pb.Image{
 			Repository: im.Ref.Repository(), Tag: im.Ref.Tag, Digest: im.Ref.Digest,
-			Size: im.Size, ExposedPorts: im.Ports,
+			Size: im.Size, ExposedPorts: im.Ports, Config: imageConfig(im),
 		}
 		if !im.Created.IsZero() {
 			m.Created = timestamppb.New(im.Created)
@@ -54,6 +55,32 @@ func imagesToProto(all ...containerd.Image) (out []*pb.Image) {
 		out = append(out, m)
 	}
 	return out
+}
+
+// imageConfig leaves out the history of the build, whose arguments may be secret.
+func imageConfig(im containerd.Image) *pb.ImageConfig {
+	c, on := im.Config.Config, im.Config.Platform
+	m := &pb.ImageConfig{
+		Env: c.Env, Entrypoint: c.Entrypoint, Args: c.Cmd, User: c.User, Dir: c.WorkingDir, Labels: c.Labels,
+		Volumes: slices.Sorted(maps.Keys(c.Volumes)), StopSignal: c.StopSignal,
+		Os: on.OS, Architecture: on.Architecture, Variant: on.Variant,
+	}
+	for _, layer := range im.Config.RootFS.DiffIDs {
+		m.Layers = append(m.Layers, layer.String())
+	}
+	return m
+}
+
+func (s imagesServer) CheckLogin(ctx context.Context, req *pb.CheckLoginRequest) (*pb.CheckLoginResponse, error) {
+	login := wire.LoginFromProto(req.GetLogin())
+	if ref, _ := swarmnet.ParseImage(login.Registry + "/a"); ref.Registry == "" || ref.Registry != login.Registry {
+		return nil, status.Errorf(codes.InvalidArgument, "%q is no registry: HOST[:PORT] is wanted", login.Registry)
+	}
+	err := s.d.containers.Registries.CheckLogin(ctx, login)
+	if errors.Is(err, containerd.ErrDenied) {
+		return nil, status.Error(codes.Unauthenticated, err.Error())
+	}
+	return &pb.CheckLoginResponse{}, imageError(err)
 }
 
 func imageRequest(req *pb.ImageRequest) (swarmnet.ImageRef, swarmnet.PullPolicy, error) {
@@ -85,7 +112,8 @@ func (s imagesServer) PullImage(req *pb.ImageRequest, stream pb.Images_PullImage
 		return err
 	}
 	var told time.Time
-	im, err := s.d.containers.Pull(stream.Context(), ref, policy, func(done, total int64) {
+	ctx := executor.WithLogin(stream.Context(), wire.LoginFromProto(req.GetLogin()))
+	im, err := s.d.containers.Pull(ctx, ref, policy, func(done, total int64) {
 		if done == total || time.Since(told) >= pullReportInterval {
 			told = time.Now()
 			_ = stream.Send(&pb.PullProgress{Done: done, Total: total}) // the pull ends with the stream

@@ -30,7 +30,8 @@ import (
 // localServer serves the API of this node.
 type localServer struct {
 	pb.UnimplementedLocalServer
-	d *daemon
+	d     *daemon
+	execs execTable
 }
 
 // formTimeout limits how long a node may take to become a working member. After that, the attempt is undone.
@@ -279,6 +280,7 @@ func (s *localServer) Logs(req *pb.LogsRequest, stream grpc.ServerStreamingServe
 	if sb, err := s.find(a, req.GetTask()); err == nil && sb.State == swarmnet.SandboxCreated && sb.Started.IsZero() {
 		return nil // there is no output yet
 	}
+	accept(stream)
 	q := executor.LogQuery{Follow: req.GetFollow(), Tail: int(req.GetTail()), Since: timeFromProto(req.GetSince()), Until: timeFromProto(req.GetUntil())}
 	err = a.Logs(stream.Context(), req.GetTask(), q, func(l executor.Line) error {
 		return stream.Send(&pb.LogChunk{Data: l.Data, Stderr: l.Stderr, At: timestamppb.New(l.At)})

@@ -19,6 +19,15 @@ func sandboxToProto(sb swarmnet.Sandbox) *pb.Sandbox {
 	return m
 }
 
+// withServiceID is sandboxToProto for what may be a task.
+func withServiceID(tasks swarmnet.AssignmentSet, sb swarmnet.Sandbox) *pb.Sandbox {
+	m := sandboxToProto(sb)
+	if m.Service != "" {
+		m.ServiceId = string(tasks.Tasks[sb.ID].Service)
+	}
+	return m
+}
+
 // taskOf returns the service of a sandbox that is a task of a service. It returns "" for the node's own sandboxes, even
 // if they have joined a service.
 func taskOf(sb swarmnet.Sandbox) string {
@@ -39,9 +48,10 @@ func (s *localServer) ListSandboxes(ctx context.Context, req *pb.ListSandboxesRe
 			resp.Sandboxes = append(resp.Sandboxes, sandboxToProto(sb.Sandbox))
 		}
 	}
+	assigned := a.Assigned()
 	for _, sb := range a.Tasks() {
 		if req.GetAll() || sb.State == swarmnet.SandboxRunning {
-			resp.Sandboxes = append(resp.Sandboxes, sandboxToProto(sb))
+			resp.Sandboxes = append(resp.Sandboxes, withServiceID(assigned, sb))
 		}
 	}
 	return resp, nil
@@ -60,7 +70,7 @@ func (s *localServer) get(ctx context.Context, ref string) (*pb.Sandbox, error) 
 	if err != nil {
 		return nil, err
 	}
-	return sandboxToProto(sb), nil
+	return withServiceID(a.Assigned(), sb), nil
 }
 
 // find returns one of the node's own sandboxes or a task of a service on this node. ref is its id, its name, or the

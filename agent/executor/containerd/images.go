@@ -30,11 +30,13 @@ type Image struct {
 	Size    int64             // of its layers, as they were transferred
 	Created time.Time
 	Ports   []string // exposed ports, as PORT/PROTO
+	Config  oci.Image
 }
 
 func (t tree) image(ref swarmnet.ImageRef) Image {
 	ref.Digest = t.path[0].Digest.String()
-	im := Image{Ref: ref, Size: t.size(), Ports: slices.Sorted(maps.Keys(t.config.Config.ExposedPorts))}
+	im := Image{Ref: ref, Size: t.size(), Config: t.config}
+	im.Ports = slices.Sorted(maps.Keys(t.config.Config.ExposedPorts))
 	if t.config.Created != nil {
 		im.Created = *t.config.Created
 	}

@@ -28,6 +28,12 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
+// These are the refusals of a registry.
+var (
+	ErrDenied        = errors.New("the registry denies access")
+	ErrNotInRegistry = errors.New("the registry does not have it")
+)
+
 // Registries has the settings for requests to registries. Credentials and certificates are read from Docker's files for
 // each image, so changes need no restart.
 type Registries struct {
@@ -98,31 +104,59 @@ func (r Registries) each(ctx context.Context, ref swarmnet.ImageRef, use func(*r
 }
 
 func (r Registries) openAt(ctx context.Context, host string, plain bool, ref swarmnet.ImageRef,
-) (*remote.Repository, oci.Descriptor, error) {
+) (repo *remote.Repository, root oci.Descriptor, err error) {
+	err = r.ask(ctx, host, plain, func(ctx context.Context, o *remote.Repository) (err error) {
+		repo, o.Reference.Repository = o, ref.Path
+		root, err = resolve(ctx, repo, cmp.Or(ref.Digest, ref.Tag))
+		return err
+	})
+	return repo, root, err
+}
+
+// ask makes the first request to a registry. If an insecure one has no TLS, it repeats the request without.
+func (r Registries) ask(ctx context.Context, host string, plain bool,
+	request func(context.Context, *remote.Repository) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	login, err := credential(ctx, host)
 	if err != nil {
-		return nil, oci.Descriptor{}, err
+		return err
 	}
 	way, err := transport(host, slices.Contains(r.Insecure, host))
 	if err != nil {
-		return nil, oci.Descriptor{}, err
+		return err
 	}
-	repo := &remote.Repository{
-		Reference: registry.Reference{Registry: host, Repository: ref.Path}, PlainHTTP: plain,
+	o := &remote.Repository{
+		Reference: registry.Reference{Registry: host}, PlainHTTP: plain,
 		Client: &auth.Client{
 			Client: &http.Client{Transport: way}, Header: http.Header{"User-Agent": {"swarmnet"}},
 			Cache: auth.NewCache(), Credential: login,
 		},
 	}
-	root, err := resolve(ctx, repo, cmp.Or(ref.Digest, ref.Tag))
+	err = request(ctx, o)
 	op, broken := errors.AsType[*net.OpError](err)
 	if (broken && op.Op != "remote error" || errors.Is(err, http.ErrSchemeMismatch)) && r.insecure(host) && !plain {
-		repo.PlainHTTP = true
-		root, err = resolve(ctx, repo, cmp.Or(ref.Digest, ref.Tag))
+		o.PlainHTTP = true
+		err = request(ctx, o)
 	}
-	return repo, root, err
+	return err
+}
+
+// CheckLogin asks the registry of a login whether it accepts it.
+func (r Registries) CheckLogin(ctx context.Context, l swarmnet.Login) error {
+	err := r.ask(executor.WithLogin(ctx, l), l.Registry, false,
+		func(ctx context.Context, o *remote.Repository) error {
+			at := remote.Registry{}
+			at.Reference, at.PlainHTTP, at.Client = o.Reference, o.PlainHTTP, o.Client
+			return at.Ping(ctx)
+		})
+	switch {
+	case denied(err):
+		return fmt.Errorf("%w: check the user and the password for %s", ErrDenied, l.Registry)
+	case errors.Is(err, errdef.ErrNotFound):
+		return fmt.Errorf("%s is no registry", l.Registry)
+	}
+	return registryError(err, l.Registry)
 }
 
 // resolve asks by HEAD, which Docker Hub does not count as a pull. Some servers tell the digest only by GET.
@@ -172,10 +206,10 @@ func registryError(err error, host string) error {
 	case passing:
 		return later
 	case denied(err):
-		return fmt.Errorf("the registry denies access: check the name, and the login for %s in %s or that of "+
-			"--with-registry-auth", host, dockerConfig())
+		return fmt.Errorf("%w: check the name, and the login for %s in %s or that of --with-registry-auth",
+			ErrDenied, host, dockerConfig())
 	case errors.Is(err, errdef.ErrNotFound):
-		return errors.New("the registry does not have it")
+		return ErrNotInRegistry
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("the registry has no TLS: to accept that, start the daemon with --insecure-registry %s", host)
 	case untrusted:

@@ -34,7 +34,8 @@ type shimSpec struct {
 	Stdin    bool           `json:"stdin,omitempty"`
 	TTY      bool           `json:"tty,omitempty"`
 	Hold     bool           `json:"hold,omitempty"`
-	Lease    time.Duration  `json:"lease,omitempty"` // in the shim, the last one
+	Lease    time.Duration  `json:"lease,omitempty"`   // in the shim, the last one
+	Clients  int            `json:"clients,omitempty"` // see Executor.Expect
 
 	OwnNetwork  bool              `json:"own_network,omitempty"`
 	Sysctls     map[string]string `json:"sysctls,omitempty"`
@@ -97,7 +98,10 @@ func (s *shim) copyOutput(f standard) *copying {
 	s.input = f.input
 	s.out.open(s.spec.Stdin || s.spec.TTY)
 	for i, r := range f.output {
-		o.Go(func() { s.log.copy([]string{"stdout", "stderr"}[i], io.TeeReader(r, s.out.stream(i))) })
+		o.Go(func() {
+			s.awaitClients()
+			s.log.copy([]string{"stdout", "stderr"}[i], io.TeeReader(r, s.out.stream(i)))
+		})
 	}
 	return o
 }

@@ -36,8 +36,9 @@ type Executor struct {
 	cfg Config
 	wg  sync.WaitGroup // goroutines that read from shims
 
-	mu   sync.Mutex
-	held map[swarmnet.TaskID]*holding
+	mu       sync.Mutex
+	held     map[swarmnet.TaskID]*holding
+	expected map[swarmnet.TaskID][]chan struct{} // see Expect
 
 	endedMu sync.Mutex // orders the changes of EndedDir
 }

@@ -50,6 +50,8 @@ type shim struct {
 	kill    *time.Timer                     // fires at killAt, the end of a stop's grace
 	killAt  time.Time
 	stopped chan struct{} // closed at the first request to stop
+	ready   chan struct{} // gets a value for each expected client
+	awaited sync.Once
 
 	container *containerd.Container           // nil: there is none, or it is not running
 	inside    map[execKey]*containerd.Process // the commands of exec in it
@@ -114,7 +116,7 @@ func (s *shim) run() error {
 	if err := readJSON(specFile, &s.spec); err != nil {
 		return err
 	}
-	s.rec.Run = s.spec.Run
+	s.rec.Run, s.ready = s.spec.Run, make(chan struct{}, s.spec.Clients)
 	if err := s.spec.readVariables(); err != nil {
 		return err
 	}
@@ -179,6 +181,7 @@ func (s *shim) run() error {
 
 // endAfter ends the shim when the output of the command has been passed on.
 func (s *shim) endAfter(output *copying, code int, why string) {
+	s.awaitClients()
 	for since := time.Now(); !output.wait(2*time.Second) && s.out.busy() && time.Since(since) < drainMost; {
 	}
 	s.out.end(func(key execKey) { s.say(key.client, message{Exec: key.seq, Code: code}) })
@@ -292,6 +295,9 @@ func (s *shim) serve(c *net.UnixConn) {
 				s.resize(execKey{c, req.Exec})
 				s.reply(c, req.Seq, nil)
 			}()
+		case "ready":
+			s.clientReady()
+			s.reply(c, req.Seq, nil)
 		case "eof":
 			s.reply(c, req.Seq, s.closeInput())
 		case "signal":

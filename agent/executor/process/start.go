@@ -33,7 +33,9 @@ func (e *Executor) Start(ctx context.Context, spec executor.Spec) error {
 				return err
 			}
 		}
-		if h, err = e.launch(spec); err != nil {
+		clients, tell := e.takeExpected(spec.ID)
+		defer tell()
+		if h, err = e.launch(spec, clients); err != nil {
 			e.discard(spec.ID)
 			return fmt.Errorf("start task: %w", err)
 		}
@@ -44,7 +46,7 @@ func (e *Executor) Start(ctx context.Context, spec executor.Spec) error {
 }
 
 // launch prepares the task's directory and starts a shim in it.
-func (e *Executor) launch(spec executor.Spec) (*holding, error) {
+func (e *Executor) launch(spec executor.Spec, clients int) (*holding, error) {
 	dir := e.dir(spec.ID)
 	confined, err := e.cfg.Policy.confine(spec)
 	if err != nil {
@@ -53,7 +55,7 @@ func (e *Executor) launch(spec executor.Spec) (*holding, error) {
 	if err := removeCgroup(dir); err != nil { // of an earlier run
 		return nil, err
 	}
-	if err := prepare(dir, spec, confined, e.cfg.Policy); err != nil {
+	if err := prepare(dir, spec, confined, e.cfg.Policy, clients); err != nil {
 		return nil, err
 	}
 	if err := confined.cgroupError(confined.Cgroup.Create(confined.Limits)); err != nil {
@@ -104,7 +106,7 @@ func (e *Executor) discard(id swarmnet.TaskID) {
 }
 
 // prepare creates the task's directory. It only keeps the output of an earlier run.
-func prepare(dir string, spec executor.Spec, confined confinement, policy Policy) error {
+func prepare(dir string, spec executor.Spec, confined confinement, policy Policy, clients int) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 		Command: spec.Command, Env: environment(spec.Env, hostname), Dir: workDir, Hostname: hostname, DNS: spec.DNS, Run: spec.Run,
 		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY, Hold: spec.Hold, Lease: spec.Lease,
 		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: policy.Hidden,
-		Confinement: confined, Container: container,
+		Confinement: confined, Container: container, Clients: clients,
 	}, atomicfile.NoSync)
 }
 

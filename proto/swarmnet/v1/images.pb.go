@@ -82,7 +82,9 @@ type Image struct {
 	// Time of its build. Absent: unknown.
 	Created *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created,proto3" json:"created,omitempty"`
 	// Ports that it exposes, as PORT/PROTO.
-	ExposedPorts  []string `protobuf:"bytes,6,rep,name=exposed_ports,json=exposedPorts,proto3" json:"exposed_ports,omitempty"`
+	ExposedPorts []string `protobuf:"bytes,6,rep,name=exposed_ports,json=exposedPorts,proto3" json:"exposed_ports,omitempty"`
+	// Its settings.
+	Config        *ImageConfig `protobuf:"bytes,7,opt,name=config,proto3" json:"config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,6 +161,241 @@ func (x *Image) GetExposedPorts() []string {
 	return nil
 }
 
+func (x *Image) GetConfig() *ImageConfig {
+	if x != nil {
+		return x.Config
+	}
+	return nil
+}
+
+// ImageConfig has the defaults that an image gives its containers, and its platform.
+type ImageConfig struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Environment variables, as KEY=VALUE.
+	Env []string `protobuf:"bytes,1,rep,name=env,proto3" json:"env,omitempty"`
+	// Program and its first arguments.
+	Entrypoint []string `protobuf:"bytes,2,rep,name=entrypoint,proto3" json:"entrypoint,omitempty"`
+	// Further arguments.
+	Args []string `protobuf:"bytes,3,rep,name=args,proto3" json:"args,omitempty"`
+	// User and group.
+	User string `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	// Working directory.
+	Dir string `protobuf:"bytes,5,opt,name=dir,proto3" json:"dir,omitempty"`
+	// Labels.
+	Labels map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Paths that get a volume.
+	Volumes []string `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Stop signal.
+	StopSignal string `protobuf:"bytes,8,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
+	// Operating system.
+	Os string `protobuf:"bytes,9,opt,name=os,proto3" json:"os,omitempty"`
+	// Architecture, such as "amd64".
+	Architecture string `protobuf:"bytes,10,opt,name=architecture,proto3" json:"architecture,omitempty"`
+	// Variant of the architecture.
+	Variant string `protobuf:"bytes,11,opt,name=variant,proto3" json:"variant,omitempty"`
+	// Digests of its unpacked layers.
+	Layers        []string `protobuf:"bytes,12,rep,name=layers,proto3" json:"layers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageConfig) Reset() {
+	*x = ImageConfig{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageConfig) ProtoMessage() {}
+
+func (x *ImageConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageConfig.ProtoReflect.Descriptor instead.
+func (*ImageConfig) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ImageConfig) GetEnv() []string {
+	if x != nil {
+		return x.Env
+	}
+	return nil
+}
+
+func (x *ImageConfig) GetEntrypoint() []string {
+	if x != nil {
+		return x.Entrypoint
+	}
+	return nil
+}
+
+func (x *ImageConfig) GetArgs() []string {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *ImageConfig) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ImageConfig) GetDir() string {
+	if x != nil {
+		return x.Dir
+	}
+	return ""
+}
+
+func (x *ImageConfig) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ImageConfig) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *ImageConfig) GetStopSignal() string {
+	if x != nil {
+		return x.StopSignal
+	}
+	return ""
+}
+
+func (x *ImageConfig) GetOs() string {
+	if x != nil {
+		return x.Os
+	}
+	return ""
+}
+
+func (x *ImageConfig) GetArchitecture() string {
+	if x != nil {
+		return x.Architecture
+	}
+	return ""
+}
+
+func (x *ImageConfig) GetVariant() string {
+	if x != nil {
+		return x.Variant
+	}
+	return ""
+}
+
+func (x *ImageConfig) GetLayers() []string {
+	if x != nil {
+		return x.Layers
+	}
+	return nil
+}
+
+// CheckLoginRequest has the login to check.
+type CheckLoginRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Login.
+	Login         *RegistryLogin `protobuf:"bytes,1,opt,name=login,proto3" json:"login,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckLoginRequest) Reset() {
+	*x = CheckLoginRequest{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckLoginRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckLoginRequest) ProtoMessage() {}
+
+func (x *CheckLoginRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckLoginRequest.ProtoReflect.Descriptor instead.
+func (*CheckLoginRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *CheckLoginRequest) GetLogin() *RegistryLogin {
+	if x != nil {
+		return x.Login
+	}
+	return nil
+}
+
+// CheckLoginResponse has no fields.
+type CheckLoginResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckLoginResponse) Reset() {
+	*x = CheckLoginResponse{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckLoginResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckLoginResponse) ProtoMessage() {}
+
+func (x *CheckLoginResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckLoginResponse.ProtoReflect.Descriptor instead.
+func (*CheckLoginResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
+}
+
 // ImageRequest names an image.
 type ImageRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -174,7 +411,7 @@ type ImageRequest struct {
 
 func (x *ImageRequest) Reset() {
 	*x = ImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +423,7 @@ func (x *ImageRequest) String() string {
 func (*ImageRequest) ProtoMessage() {}
 
 func (x *ImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +436,7 @@ func (x *ImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRequest.ProtoReflect.Descriptor instead.
 func (*ImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ImageRequest) GetImage() string {
@@ -238,7 +475,7 @@ type ResolveImageResponse struct {
 
 func (x *ResolveImageResponse) Reset() {
 	*x = ResolveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +487,7 @@ func (x *ResolveImageResponse) String() string {
 func (*ResolveImageResponse) ProtoMessage() {}
 
 func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +500,7 @@ func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveImageResponse.ProtoReflect.Descriptor instead.
 func (*ResolveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ResolveImageResponse) GetDigest() string {
@@ -302,7 +539,7 @@ type PullProgress struct {
 
 func (x *PullProgress) Reset() {
 	*x = PullProgress{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -314,7 +551,7 @@ func (x *PullProgress) String() string {
 func (*PullProgress) ProtoMessage() {}
 
 func (x *PullProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -327,7 +564,7 @@ func (x *PullProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullProgress.ProtoReflect.Descriptor instead.
 func (*PullProgress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PullProgress) GetDone() int64 {
@@ -362,7 +599,7 @@ type LoadImagesRequest struct {
 
 func (x *LoadImagesRequest) Reset() {
 	*x = LoadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +611,7 @@ func (x *LoadImagesRequest) String() string {
 func (*LoadImagesRequest) ProtoMessage() {}
 
 func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +624,7 @@ func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadImagesRequest.ProtoReflect.Descriptor instead.
 func (*LoadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LoadImagesRequest) GetData() []byte {
@@ -406,7 +643,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +655,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +668,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
 }
 
 // ImageList has images.
@@ -445,7 +682,7 @@ type ImageList struct {
 
 func (x *ImageList) Reset() {
 	*x = ImageList{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -457,7 +694,7 @@ func (x *ImageList) String() string {
 func (*ImageList) ProtoMessage() {}
 
 func (x *ImageList) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -470,7 +707,7 @@ func (x *ImageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageList.ProtoReflect.Descriptor instead.
 func (*ImageList) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImageList) GetImages() []*Image {
@@ -493,7 +730,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +742,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +755,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RemoveImageRequest) GetRef() string {
@@ -544,7 +781,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +793,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +806,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
 }
 
 // PruneImagesRequest chooses among the images that nothing needs.
@@ -585,7 +822,7 @@ type PruneImagesRequest struct {
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +834,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +847,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PruneImagesRequest) GetAll() bool {
@@ -640,7 +877,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +889,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +902,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CreateVolumeRequest) GetName() string {
@@ -691,7 +928,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +940,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +953,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
 }
 
 // Volume is a named directory of a node for containers.
@@ -736,7 +973,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +985,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +998,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Volume) GetName() string {
@@ -801,7 +1038,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +1050,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +1063,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
 }
 
 // ListVolumesResponse has volumes.
@@ -840,7 +1077,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +1089,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +1102,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -884,7 +1121,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +1133,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +1146,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
@@ -918,7 +1155,7 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
 	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"\x1f\n" +
 	"\tImageKeys\x12\x12\n" +
-	"\x04keys\x18\x01 \x03(\tR\x04keys\"\xc0\x01\n" +
+	"\x04keys\x18\x01 \x03(\tR\x04keys\"\xf2\x01\n" +
 	"\x05Image\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -927,7 +1164,31 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x124\n" +
 	"\acreated\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12#\n" +
-	"\rexposed_ports\x18\x06 \x03(\tR\fexposedPorts\"\x83\x01\n" +
+	"\rexposed_ports\x18\x06 \x03(\tR\fexposedPorts\x120\n" +
+	"\x06config\x18\a \x01(\v2\x18.swarmnet.v1.ImageConfigR\x06config\"\x99\x03\n" +
+	"\vImageConfig\x12\x16\n" +
+	"\x03env\x18\x01 \x03(\tB\x04ص\x18\x02R\x03env\x12\x1e\n" +
+	"\n" +
+	"entrypoint\x18\x02 \x03(\tR\n" +
+	"entrypoint\x12\x12\n" +
+	"\x04args\x18\x03 \x03(\tR\x04args\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\x12\x10\n" +
+	"\x03dir\x18\x05 \x01(\tR\x03dir\x12<\n" +
+	"\x06labels\x18\x06 \x03(\v2$.swarmnet.v1.ImageConfig.LabelsEntryR\x06labels\x12\x18\n" +
+	"\avolumes\x18\a \x03(\tR\avolumes\x12\x1f\n" +
+	"\vstop_signal\x18\b \x01(\tR\n" +
+	"stopSignal\x12\x0e\n" +
+	"\x02os\x18\t \x01(\tR\x02os\x12\"\n" +
+	"\farchitecture\x18\n" +
+	" \x01(\tR\farchitecture\x12\x18\n" +
+	"\avariant\x18\v \x01(\tR\avariant\x12\x16\n" +
+	"\x06layers\x18\f \x03(\tR\x06layers\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\x11CheckLoginRequest\x120\n" +
+	"\x05login\x18\x01 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\x14\n" +
+	"\x12CheckLoginResponse\"\x83\x01\n" +
 	"\fImageRequest\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x120\n" +
@@ -964,9 +1225,11 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x12ListVolumesRequest\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\x80\x06\n" +
+	"\x14RemoveVolumeResponse2\xda\x06\n" +
 	"\x06Images\x12W\n" +
-	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
+	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
+	"\n" +
+	"CheckLogin\x12\x1e.swarmnet.v1.CheckLoginRequest\x1a\x1f.swarmnet.v1.CheckLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\tPullImage\x12\x19.swarmnet.v1.ImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12M\n" +
 	"\n" +
 	"LoadImages\x12\x1e.swarmnet.v1.LoadImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04(\x01\x12O\n" +
@@ -992,66 +1255,75 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
-	(*ImageRequest)(nil),          // 2: swarmnet.v1.ImageRequest
-	(*ResolveImageResponse)(nil),  // 3: swarmnet.v1.ResolveImageResponse
-	(*PullProgress)(nil),          // 4: swarmnet.v1.PullProgress
-	(*LoadImagesRequest)(nil),     // 5: swarmnet.v1.LoadImagesRequest
-	(*ListImagesRequest)(nil),     // 6: swarmnet.v1.ListImagesRequest
-	(*ImageList)(nil),             // 7: swarmnet.v1.ImageList
-	(*RemoveImageRequest)(nil),    // 8: swarmnet.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 9: swarmnet.v1.RemoveImageResponse
-	(*PruneImagesRequest)(nil),    // 10: swarmnet.v1.PruneImagesRequest
-	(*CreateVolumeRequest)(nil),   // 11: swarmnet.v1.CreateVolumeRequest
-	(*CreateVolumeResponse)(nil),  // 12: swarmnet.v1.CreateVolumeResponse
-	(*Volume)(nil),                // 13: swarmnet.v1.Volume
-	(*ListVolumesRequest)(nil),    // 14: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 15: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 16: swarmnet.v1.RemoveVolumeResponse
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(PullPolicy)(0),               // 18: swarmnet.v1.PullPolicy
-	(*RegistryLogin)(nil),         // 19: swarmnet.v1.RegistryLogin
-	(*VolumeOptions)(nil),         // 20: swarmnet.v1.VolumeOptions
-	(*ObjectRef)(nil),             // 21: swarmnet.v1.ObjectRef
+	(*ImageConfig)(nil),           // 2: swarmnet.v1.ImageConfig
+	(*CheckLoginRequest)(nil),     // 3: swarmnet.v1.CheckLoginRequest
+	(*CheckLoginResponse)(nil),    // 4: swarmnet.v1.CheckLoginResponse
+	(*ImageRequest)(nil),          // 5: swarmnet.v1.ImageRequest
+	(*ResolveImageResponse)(nil),  // 6: swarmnet.v1.ResolveImageResponse
+	(*PullProgress)(nil),          // 7: swarmnet.v1.PullProgress
+	(*LoadImagesRequest)(nil),     // 8: swarmnet.v1.LoadImagesRequest
+	(*ListImagesRequest)(nil),     // 9: swarmnet.v1.ListImagesRequest
+	(*ImageList)(nil),             // 10: swarmnet.v1.ImageList
+	(*RemoveImageRequest)(nil),    // 11: swarmnet.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 12: swarmnet.v1.RemoveImageResponse
+	(*PruneImagesRequest)(nil),    // 13: swarmnet.v1.PruneImagesRequest
+	(*CreateVolumeRequest)(nil),   // 14: swarmnet.v1.CreateVolumeRequest
+	(*CreateVolumeResponse)(nil),  // 15: swarmnet.v1.CreateVolumeResponse
+	(*Volume)(nil),                // 16: swarmnet.v1.Volume
+	(*ListVolumesRequest)(nil),    // 17: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 18: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 19: swarmnet.v1.RemoveVolumeResponse
+	nil,                           // 20: swarmnet.v1.ImageConfig.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(*RegistryLogin)(nil),         // 22: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 23: swarmnet.v1.PullPolicy
+	(*VolumeOptions)(nil),         // 24: swarmnet.v1.VolumeOptions
+	(*ObjectRef)(nil),             // 25: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	17, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
-	18, // 1: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	19, // 2: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	1,  // 3: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
-	1,  // 4: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	17, // 5: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	20, // 6: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	20, // 7: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	13, // 8: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	2,  // 9: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	2,  // 10: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	5,  // 11: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	6,  // 12: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	8,  // 13: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	10, // 14: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	11, // 15: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	14, // 16: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	21, // 17: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	0,  // 18: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	3,  // 19: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	4,  // 20: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	7,  // 21: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	7,  // 22: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	9,  // 23: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	7,  // 24: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	12, // 25: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	15, // 26: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	16, // 27: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	0,  // 28: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	19, // [19:29] is the sub-list for method output_type
-	9,  // [9:19] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	21, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	2,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
+	20, // 2: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
+	22, // 3: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	23, // 4: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	22, // 5: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	1,  // 6: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
+	1,  // 7: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
+	21, // 8: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	24, // 9: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	24, // 10: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	16, // 11: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	5,  // 12: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	3,  // 13: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	5,  // 14: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	8,  // 15: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	9,  // 16: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	11, // 17: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	13, // 18: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	14, // 19: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	17, // 20: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	25, // 21: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	0,  // 22: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	6,  // 23: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	4,  // 24: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	7,  // 25: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	10, // 26: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	10, // 27: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	12, // 28: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	10, // 29: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	15, // 30: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	18, // 31: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	19, // 32: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	0,  // 33: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	23, // [23:34] is the sub-list for method output_type
+	12, // [12:23] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1069,7 +1341,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -20,6 +20,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	Images_ResolveImage_FullMethodName = "/swarmnet.v1.Images/ResolveImage"
+	Images_CheckLogin_FullMethodName   = "/swarmnet.v1.Images/CheckLogin"
 	Images_PullImage_FullMethodName    = "/swarmnet.v1.Images/PullImage"
 	Images_LoadImages_FullMethodName   = "/swarmnet.v1.Images/LoadImages"
 	Images_ListImages_FullMethodName   = "/swarmnet.v1.Images/ListImages"
@@ -39,6 +40,8 @@ const (
 type ImagesClient interface {
 	// ResolveImage returns the digest for a tag. Append it to a service's image, so that all tasks run the same one.
 	ResolveImage(ctx context.Context, in *ImageRequest, opts ...grpc.CallOption) (*ResolveImageResponse, error)
+	// CheckLogin asks a registry whether it accepts a login. If it does not, the code is UNAUTHENTICATED.
+	CheckLogin(ctx context.Context, in *CheckLoginRequest, opts ...grpc.CallOption) (*CheckLoginResponse, error)
 	// PullImage makes sure that the node has an image. The last message has the image.
 	PullImage(ctx context.Context, in *ImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PullProgress], error)
 	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip.
@@ -69,6 +72,16 @@ func (c *imagesClient) ResolveImage(ctx context.Context, in *ImageRequest, opts 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ResolveImageResponse)
 	err := c.cc.Invoke(ctx, Images_ResolveImage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *imagesClient) CheckLogin(ctx context.Context, in *CheckLoginRequest, opts ...grpc.CallOption) (*CheckLoginResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckLoginResponse)
+	err := c.cc.Invoke(ctx, Images_CheckLogin_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +189,8 @@ func (c *imagesClient) RemoveVolume(ctx context.Context, in *ObjectRef, opts ...
 type ImagesServer interface {
 	// ResolveImage returns the digest for a tag. Append it to a service's image, so that all tasks run the same one.
 	ResolveImage(context.Context, *ImageRequest) (*ResolveImageResponse, error)
+	// CheckLogin asks a registry whether it accepts a login. If it does not, the code is UNAUTHENTICATED.
+	CheckLogin(context.Context, *CheckLoginRequest) (*CheckLoginResponse, error)
 	// PullImage makes sure that the node has an image. The last message has the image.
 	PullImage(*ImageRequest, grpc.ServerStreamingServer[PullProgress]) error
 	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip.
@@ -204,6 +219,9 @@ type UnimplementedImagesServer struct{}
 
 func (UnimplementedImagesServer) ResolveImage(context.Context, *ImageRequest) (*ResolveImageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResolveImage not implemented")
+}
+func (UnimplementedImagesServer) CheckLogin(context.Context, *CheckLoginRequest) (*CheckLoginResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckLogin not implemented")
 }
 func (UnimplementedImagesServer) PullImage(*ImageRequest, grpc.ServerStreamingServer[PullProgress]) error {
 	return status.Error(codes.Unimplemented, "method PullImage not implemented")
@@ -264,6 +282,24 @@ func _Images_ResolveImage_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ImagesServer).ResolveImage(ctx, req.(*ImageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Images_CheckLogin_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckLoginRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).CheckLogin(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_CheckLogin_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).CheckLogin(ctx, req.(*CheckLoginRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -404,6 +440,10 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ResolveImage",
 			Handler:    _Images_ResolveImage_Handler,
+		},
+		{
+			MethodName: "CheckLogin",
+			Handler:    _Images_CheckLogin_Handler,
 		},
 		{
 			MethodName: "ListImages",

@@ -2358,7 +2358,15 @@ type ExecStart struct {
 	// Initial size of the terminal.
 	Size *WindowSize `protobuf:"bytes,7,opt,name=size,proto3" json:"size,omitempty"`
 	// User and group, as in TaskSpec.user. Empty: those of the sandbox's workload.
-	User          string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
+	User string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
+	// For Exec: PreparedExec.id, whose status follows this run. It can be used once.
+	Prepared string `protobuf:"bytes,9,opt,name=prepared,proto3" json:"prepared,omitempty"`
+	// For Attach: if the sandbox does not run, wait for its next start, and stream all output of that run.
+	Await bool `protobuf:"varint,10,opt,name=await,proto3" json:"await,omitempty"`
+	// The client does not show the standard output. The daemon only stores this.
+	HideStdout bool `protobuf:"varint,11,opt,name=hide_stdout,json=hideStdout,proto3" json:"hide_stdout,omitempty"`
+	// The same for the standard error output.
+	HideStderr    bool `protobuf:"varint,12,opt,name=hide_stderr,json=hideStderr,proto3" json:"hide_stderr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2449,6 +2457,162 @@ func (x *ExecStart) GetUser() string {
 	return ""
 }
 
+func (x *ExecStart) GetPrepared() string {
+	if x != nil {
+		return x.Prepared
+	}
+	return ""
+}
+
+func (x *ExecStart) GetAwait() bool {
+	if x != nil {
+		return x.Await
+	}
+	return false
+}
+
+func (x *ExecStart) GetHideStdout() bool {
+	if x != nil {
+		return x.HideStdout
+	}
+	return false
+}
+
+func (x *ExecStart) GetHideStderr() bool {
+	if x != nil {
+		return x.HideStderr
+	}
+	return false
+}
+
+// PreparedExec is a command of PrepareExec.
+type PreparedExec struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its id.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The first request for Exec.
+	Start *ExecStart `protobuf:"bytes,2,opt,name=start,proto3" json:"start,omitempty"`
+	// The command runs.
+	Running bool `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
+	// Result. Absent: it has not ended.
+	Exit          *ExecExit `protobuf:"bytes,4,opt,name=exit,proto3" json:"exit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreparedExec) Reset() {
+	*x = PreparedExec{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreparedExec) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreparedExec) ProtoMessage() {}
+
+func (x *PreparedExec) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreparedExec.ProtoReflect.Descriptor instead.
+func (*PreparedExec) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *PreparedExec) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PreparedExec) GetStart() *ExecStart {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *PreparedExec) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
+}
+
+func (x *PreparedExec) GetExit() *ExecExit {
+	if x != nil {
+		return x.Exit
+	}
+	return nil
+}
+
+// ResizeExecRequest has the new size of a terminal.
+type ResizeExecRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// PreparedExec.id.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Size.
+	Size          *WindowSize `protobuf:"bytes,2,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResizeExecRequest) Reset() {
+	*x = ResizeExecRequest{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResizeExecRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResizeExecRequest) ProtoMessage() {}
+
+func (x *ResizeExecRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResizeExecRequest.ProtoReflect.Descriptor instead.
+func (*ResizeExecRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *ResizeExecRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ResizeExecRequest) GetSize() *WindowSize {
+	if x != nil {
+		return x.Size
+	}
+	return nil
+}
+
 // WindowSize is the size of a terminal, in characters.
 type WindowSize struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2462,7 +2626,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2638,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2651,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WindowSize) GetRows() uint32 {
@@ -2519,7 +2683,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2695,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2708,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ExecResponse) GetMessage() isExecResponse_Message {
@@ -2620,7 +2784,7 @@ type ExecExit struct {
 
 func (x *ExecExit) Reset() {
 	*x = ExecExit{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2796,7 @@ func (x *ExecExit) String() string {
 func (*ExecExit) ProtoMessage() {}
 
 func (x *ExecExit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2809,7 @@ func (x *ExecExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecExit.ProtoReflect.Descriptor instead.
 func (*ExecExit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ExecExit) GetCode() int32 {
@@ -2684,7 +2848,7 @@ type AdoptSandboxRequest struct {
 
 func (x *AdoptSandboxRequest) Reset() {
 	*x = AdoptSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2860,7 @@ func (x *AdoptSandboxRequest) String() string {
 func (*AdoptSandboxRequest) ProtoMessage() {}
 
 func (x *AdoptSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2873,7 @@ func (x *AdoptSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptSandboxRequest.ProtoReflect.Descriptor instead.
 func (*AdoptSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AdoptSandboxRequest) GetOwner() string {
@@ -2771,7 +2935,7 @@ type AdoptSandboxResponse struct {
 
 func (x *AdoptSandboxResponse) Reset() {
 	*x = AdoptSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2947,7 @@ func (x *AdoptSandboxResponse) String() string {
 func (*AdoptSandboxResponse) ProtoMessage() {}
 
 func (x *AdoptSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2960,7 @@ func (x *AdoptSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptSandboxResponse.ProtoReflect.Descriptor instead.
 func (*AdoptSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AdoptSandboxResponse) GetSandbox() *Sandbox {
@@ -2840,7 +3004,7 @@ type ReleaseSandboxRequest struct {
 
 func (x *ReleaseSandboxRequest) Reset() {
 	*x = ReleaseSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2852,7 +3016,7 @@ func (x *ReleaseSandboxRequest) String() string {
 func (*ReleaseSandboxRequest) ProtoMessage() {}
 
 func (x *ReleaseSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2865,7 +3029,7 @@ func (x *ReleaseSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSandboxRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReleaseSandboxRequest) GetOwner() string {
@@ -2891,7 +3055,7 @@ type ReleaseSandboxResponse struct {
 
 func (x *ReleaseSandboxResponse) Reset() {
 	*x = ReleaseSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +3067,7 @@ func (x *ReleaseSandboxResponse) String() string {
 func (*ReleaseSandboxResponse) ProtoMessage() {}
 
 func (x *ReleaseSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +3080,7 @@ func (x *ReleaseSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSandboxResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{43}
 }
 
 var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
@@ -3084,7 +3248,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"closeStdin\x121\n" +
 	"\x06resize\x18\x04 \x01(\v2\x17.swarmnet.v1.WindowSizeH\x00R\x06resize\x12\x18\n" +
 	"\x06signal\x18\x05 \x01(\tH\x00R\x06signalB\t\n" +
-	"\amessage\"\xd6\x01\n" +
+	"\amessage\"\xca\x02\n" +
 	"\tExecStart\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x18\n" +
 	"\acommand\x18\x02 \x03(\tR\acommand\x12\x16\n" +
@@ -3093,7 +3257,22 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x03tty\x18\x05 \x01(\bR\x03tty\x12 \n" +
 	"\vinteractive\x18\x06 \x01(\bR\vinteractive\x12+\n" +
 	"\x04size\x18\a \x01(\v2\x17.swarmnet.v1.WindowSizeR\x04size\x12\x12\n" +
-	"\x04user\x18\b \x01(\tR\x04user\":\n" +
+	"\x04user\x18\b \x01(\tR\x04user\x12\x1a\n" +
+	"\bprepared\x18\t \x01(\tR\bprepared\x12\x14\n" +
+	"\x05await\x18\n" +
+	" \x01(\bR\x05await\x12\x1f\n" +
+	"\vhide_stdout\x18\v \x01(\bR\n" +
+	"hideStdout\x12\x1f\n" +
+	"\vhide_stderr\x18\f \x01(\bR\n" +
+	"hideStderr\"\x91\x01\n" +
+	"\fPreparedExec\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
+	"\x05start\x18\x02 \x01(\v2\x16.swarmnet.v1.ExecStartR\x05start\x12\x18\n" +
+	"\arunning\x18\x03 \x01(\bR\arunning\x12)\n" +
+	"\x04exit\x18\x04 \x01(\v2\x15.swarmnet.v1.ExecExitR\x04exit\"P\n" +
+	"\x11ResizeExecRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12+\n" +
+	"\x04size\x18\x02 \x01(\v2\x17.swarmnet.v1.WindowSizeR\x04size\":\n" +
 	"\n" +
 	"WindowSize\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\rR\x04rows\x12\x18\n" +
@@ -3122,7 +3301,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\xd2\x13\n" +
+	"\x16ReleaseSandboxResponse2\xb0\x15\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3152,7 +3331,11 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\vWaitSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Q\n" +
 	"\x0eConnectNetwork\x12\".swarmnet.v1.ConnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\x11DisconnectNetwork\x12%.swarmnet.v1.DisconnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
-	"\x04Exec\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12E\n" +
+	"\x04Exec\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12G\n" +
+	"\vPrepareExec\x12\x16.swarmnet.v1.ExecStart\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12C\n" +
+	"\aGetExec\x12\x16.swarmnet.v1.ObjectRef\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12N\n" +
+	"\n" +
+	"ResizeExec\x12\x1e.swarmnet.v1.ResizeExecRequest\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
 	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12@\n" +
 	"\x04Logs\x12\x18.swarmnet.v1.LogsRequest\x1a\x15.swarmnet.v1.LogChunk\"\x05\x8a\xb5\x18\x01\x040\x01\x12H\n" +
 	"\x06Doctor\x12\x1a.swarmnet.v1.DoctorRequest\x1a\x1b.swarmnet.v1.DoctorResponse\"\x05\x8a\xb5\x18\x01\x04\x12>\n" +
@@ -3171,7 +3354,7 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_local_proto_rawDescData
 }
 
-var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DiffRequest)(nil),              // 0: swarmnet.v1.DiffRequest
 	(*DoctorRequest)(nil),            // 1: swarmnet.v1.DoctorRequest
@@ -3208,129 +3391,140 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DisconnectNetworkRequest)(nil), // 32: swarmnet.v1.DisconnectNetworkRequest
 	(*ExecRequest)(nil),              // 33: swarmnet.v1.ExecRequest
 	(*ExecStart)(nil),                // 34: swarmnet.v1.ExecStart
-	(*WindowSize)(nil),               // 35: swarmnet.v1.WindowSize
-	(*ExecResponse)(nil),             // 36: swarmnet.v1.ExecResponse
-	(*ExecExit)(nil),                 // 37: swarmnet.v1.ExecExit
-	(*AdoptSandboxRequest)(nil),      // 38: swarmnet.v1.AdoptSandboxRequest
-	(*AdoptSandboxResponse)(nil),     // 39: swarmnet.v1.AdoptSandboxResponse
-	(*ReleaseSandboxRequest)(nil),    // 40: swarmnet.v1.ReleaseSandboxRequest
-	(*ReleaseSandboxResponse)(nil),   // 41: swarmnet.v1.ReleaseSandboxResponse
-	(*ClusterSpec)(nil),              // 42: swarmnet.v1.ClusterSpec
-	(Availability)(0),                // 43: swarmnet.v1.Availability
-	(Role)(0),                        // 44: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),      // 45: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 46: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),              // 47: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                  // 48: swarmnet.v1.Sandbox
-	(*NetworkAttachment)(nil),        // 49: swarmnet.v1.NetworkAttachment
-	(*Endpoint)(nil),                 // 50: swarmnet.v1.Endpoint
-	(*CreateNetworkRequest)(nil),     // 51: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 52: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 53: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 54: swarmnet.v1.EventsRequest
-	(*Network)(nil),                  // 55: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 56: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 57: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 58: swarmnet.v1.Event
-	(*NodeDiff)(nil),                 // 59: swarmnet.v1.NodeDiff
+	(*PreparedExec)(nil),             // 35: swarmnet.v1.PreparedExec
+	(*ResizeExecRequest)(nil),        // 36: swarmnet.v1.ResizeExecRequest
+	(*WindowSize)(nil),               // 37: swarmnet.v1.WindowSize
+	(*ExecResponse)(nil),             // 38: swarmnet.v1.ExecResponse
+	(*ExecExit)(nil),                 // 39: swarmnet.v1.ExecExit
+	(*AdoptSandboxRequest)(nil),      // 40: swarmnet.v1.AdoptSandboxRequest
+	(*AdoptSandboxResponse)(nil),     // 41: swarmnet.v1.AdoptSandboxResponse
+	(*ReleaseSandboxRequest)(nil),    // 42: swarmnet.v1.ReleaseSandboxRequest
+	(*ReleaseSandboxResponse)(nil),   // 43: swarmnet.v1.ReleaseSandboxResponse
+	(*ClusterSpec)(nil),              // 44: swarmnet.v1.ClusterSpec
+	(Availability)(0),                // 45: swarmnet.v1.Availability
+	(Role)(0),                        // 46: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),      // 47: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 48: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),              // 49: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                  // 50: swarmnet.v1.Sandbox
+	(*NetworkAttachment)(nil),        // 51: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                 // 52: swarmnet.v1.Endpoint
+	(*CreateNetworkRequest)(nil),     // 53: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),      // 54: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                // 55: swarmnet.v1.ObjectRef
+	(*EventsRequest)(nil),            // 56: swarmnet.v1.EventsRequest
+	(*Network)(nil),                  // 57: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 58: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 59: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 60: swarmnet.v1.Event
+	(*NodeDiff)(nil),                 // 61: swarmnet.v1.NodeDiff
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
-	42, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	43, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
-	43, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
-	44, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
-	44, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
-	45, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
-	46, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	46, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	46, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
-	47, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	48, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
-	45, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
+	44, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	45, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
+	45, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
+	46, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
+	46, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
+	47, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
+	48, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	48, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	48, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
+	49, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	50, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
+	47, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
 	28, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
 	27, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
-	46, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
-	45, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
-	46, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	45, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	49, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	48, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	47, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	48, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	47, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	51, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
 	34, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
-	35, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
-	35, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
-	37, // 23: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	47, // 24: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	48, // 25: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
-	50, // 26: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	6,  // 27: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
-	8,  // 28: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
-	10, // 29: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
-	12, // 30: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
-	14, // 31: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	51, // 32: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	52, // 33: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	53, // 34: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	53, // 35: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	18, // 36: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	19, // 37: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	53, // 38: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	53, // 39: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	21, // 40: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	21, // 41: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	22, // 42: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	23, // 43: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	25, // 44: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	53, // 45: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	33, // 46: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	29, // 47: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	38, // 48: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	40, // 49: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	53, // 50: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	31, // 51: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	32, // 52: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	33, // 53: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	54, // 54: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	16, // 55: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	1,  // 56: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 57: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 58: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	7,  // 59: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 60: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 61: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 62: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 63: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	55, // 64: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	56, // 65: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	55, // 66: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	57, // 67: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	48, // 68: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	20, // 69: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	48, // 70: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	48, // 71: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	48, // 72: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	48, // 73: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	48, // 74: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	48, // 75: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	26, // 76: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	24, // 77: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	36, // 78: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	30, // 79: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	39, // 80: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	41, // 81: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	48, // 82: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	48, // 83: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	48, // 84: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	36, // 85: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	58, // 86: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 87: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	2,  // 88: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	59, // 89: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 90: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	59, // [59:91] is the sub-list for method output_type
-	27, // [27:59] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	37, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
+	37, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
+	34, // 23: swarmnet.v1.PreparedExec.start:type_name -> swarmnet.v1.ExecStart
+	39, // 24: swarmnet.v1.PreparedExec.exit:type_name -> swarmnet.v1.ExecExit
+	37, // 25: swarmnet.v1.ResizeExecRequest.size:type_name -> swarmnet.v1.WindowSize
+	39, // 26: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
+	49, // 27: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	50, // 28: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
+	52, // 29: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	6,  // 30: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
+	8,  // 31: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
+	10, // 32: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
+	12, // 33: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
+	14, // 34: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
+	53, // 35: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	54, // 36: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	55, // 37: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	55, // 38: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	18, // 39: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	19, // 40: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	55, // 41: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	55, // 42: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	21, // 43: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	21, // 44: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	22, // 45: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	23, // 46: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	25, // 47: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	55, // 48: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	33, // 49: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	29, // 50: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	40, // 51: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	42, // 52: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	55, // 53: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	31, // 54: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	32, // 55: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	33, // 56: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	34, // 57: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
+	55, // 58: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
+	36, // 59: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
+	56, // 60: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 61: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	1,  // 62: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 63: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 64: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	7,  // 65: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 66: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 67: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 68: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 69: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	57, // 70: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	58, // 71: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	57, // 72: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	59, // 73: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	50, // 74: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	20, // 75: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	50, // 76: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 77: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 78: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 79: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 80: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 81: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	26, // 82: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	24, // 83: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	38, // 84: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	30, // 85: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	41, // 86: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	43, // 87: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	50, // 88: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 89: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	50, // 90: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	38, // 91: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	35, // 92: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	35, // 93: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	35, // 94: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	60, // 95: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 96: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	2,  // 97: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	61, // 98: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 99: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	65, // [65:100] is the sub-list for method output_type
+	30, // [30:65] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_local_proto_init() }
@@ -3348,7 +3542,7 @@ func file_swarmnet_v1_local_proto_init() {
 		(*ExecRequest_Resize)(nil),
 		(*ExecRequest_Signal)(nil),
 	}
-	file_swarmnet_v1_local_proto_msgTypes[36].OneofWrappers = []any{
+	file_swarmnet_v1_local_proto_msgTypes[38].OneofWrappers = []any{
 		(*ExecResponse_Stdout)(nil),
 		(*ExecResponse_Stderr)(nil),
 		(*ExecResponse_Exit)(nil),
@@ -3359,7 +3553,7 @@ func file_swarmnet_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_local_proto_rawDesc), len(file_swarmnet_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -46,6 +46,9 @@ const (
 	Local_ConnectNetwork_FullMethodName    = "/swarmnet.v1.Local/ConnectNetwork"
 	Local_DisconnectNetwork_FullMethodName = "/swarmnet.v1.Local/DisconnectNetwork"
 	Local_Exec_FullMethodName              = "/swarmnet.v1.Local/Exec"
+	Local_PrepareExec_FullMethodName       = "/swarmnet.v1.Local/PrepareExec"
+	Local_GetExec_FullMethodName           = "/swarmnet.v1.Local/GetExec"
+	Local_ResizeExec_FullMethodName        = "/swarmnet.v1.Local/ResizeExec"
 	Local_Events_FullMethodName            = "/swarmnet.v1.Local/Events"
 	Local_Logs_FullMethodName              = "/swarmnet.v1.Local/Logs"
 	Local_Doctor_FullMethodName            = "/swarmnet.v1.Local/Doctor"
@@ -110,8 +113,8 @@ type LocalClient interface {
 	// Top returns the processes of a running sandbox.
 	Top(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*TopResponse, error)
 	// Attach streams the output of a running sandbox's process, and its input if requested. The first request must be
-	// start, of which only ref, interactive and size are used. The last response is exit. If the client disconnects, the
-	// process goes on.
+	// start, of which only ref, interactive, size and await are used. The headers come when the daemon has accepted it.
+	// The last response is exit. If the client disconnects, the process goes on.
 	Attach(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error)
 	// RemoveSandbox removes a sandbox.
 	RemoveSandbox(ctx context.Context, in *RemoveSandboxRequest, opts ...grpc.CallOption) (*RemoveSandboxResponse, error)
@@ -132,7 +135,15 @@ type LocalClient interface {
 	// Exec runs another command in a running sandbox. The first request must be start. The last response is exit. If the
 	// client disconnects, the command is killed.
 	Exec(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error)
-	// Events streams the events of this node's own networks and sandboxes. They have no revisions.
+	// PrepareExec stores a command for Exec, so that other calls can follow it. The daemon keeps at most 1,024 in its
+	// memory. It may forget one that has not run for ten minutes.
+	PrepareExec(ctx context.Context, in *ExecStart, opts ...grpc.CallOption) (*PreparedExec, error)
+	// GetExec returns a prepared command by its id.
+	GetExec(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*PreparedExec, error)
+	// ResizeExec sets the size of a prepared command's terminal, before its start or while it runs.
+	ResizeExec(ctx context.Context, in *ResizeExecRequest, opts ...grpc.CallOption) (*PreparedExec, error)
+	// Events streams the events of this node's own networks and sandboxes. They have no revisions. Every event after the
+	// headers is sent.
 	Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error)
 	// Logs streams the output of a sandbox or a service's task.
 	Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogChunk], error)
@@ -429,6 +440,36 @@ func (c *localClient) Exec(ctx context.Context, opts ...grpc.CallOption) (grpc.B
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Local_ExecClient = grpc.BidiStreamingClient[ExecRequest, ExecResponse]
 
+func (c *localClient) PrepareExec(ctx context.Context, in *ExecStart, opts ...grpc.CallOption) (*PreparedExec, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreparedExec)
+	err := c.cc.Invoke(ctx, Local_PrepareExec_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *localClient) GetExec(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*PreparedExec, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreparedExec)
+	err := c.cc.Invoke(ctx, Local_GetExec_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *localClient) ResizeExec(ctx context.Context, in *ResizeExecRequest, opts ...grpc.CallOption) (*PreparedExec, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreparedExec)
+	err := c.cc.Invoke(ctx, Local_ResizeExec_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *localClient) Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[2], Local_Events_FullMethodName, cOpts...)
@@ -563,8 +604,8 @@ type LocalServer interface {
 	// Top returns the processes of a running sandbox.
 	Top(context.Context, *ObjectRef) (*TopResponse, error)
 	// Attach streams the output of a running sandbox's process, and its input if requested. The first request must be
-	// start, of which only ref, interactive and size are used. The last response is exit. If the client disconnects, the
-	// process goes on.
+	// start, of which only ref, interactive, size and await are used. The headers come when the daemon has accepted it.
+	// The last response is exit. If the client disconnects, the process goes on.
 	Attach(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error
 	// RemoveSandbox removes a sandbox.
 	RemoveSandbox(context.Context, *RemoveSandboxRequest) (*RemoveSandboxResponse, error)
@@ -585,7 +626,15 @@ type LocalServer interface {
 	// Exec runs another command in a running sandbox. The first request must be start. The last response is exit. If the
 	// client disconnects, the command is killed.
 	Exec(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error
-	// Events streams the events of this node's own networks and sandboxes. They have no revisions.
+	// PrepareExec stores a command for Exec, so that other calls can follow it. The daemon keeps at most 1,024 in its
+	// memory. It may forget one that has not run for ten minutes.
+	PrepareExec(context.Context, *ExecStart) (*PreparedExec, error)
+	// GetExec returns a prepared command by its id.
+	GetExec(context.Context, *ObjectRef) (*PreparedExec, error)
+	// ResizeExec sets the size of a prepared command's terminal, before its start or while it runs.
+	ResizeExec(context.Context, *ResizeExecRequest) (*PreparedExec, error)
+	// Events streams the events of this node's own networks and sandboxes. They have no revisions. Every event after the
+	// headers is sent.
 	Events(*EventsRequest, grpc.ServerStreamingServer[Event]) error
 	// Logs streams the output of a sandbox or a service's task.
 	Logs(*LogsRequest, grpc.ServerStreamingServer[LogChunk]) error
@@ -686,6 +735,15 @@ func (UnimplementedLocalServer) DisconnectNetwork(context.Context, *DisconnectNe
 }
 func (UnimplementedLocalServer) Exec(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error {
 	return status.Error(codes.Unimplemented, "method Exec not implemented")
+}
+func (UnimplementedLocalServer) PrepareExec(context.Context, *ExecStart) (*PreparedExec, error) {
+	return nil, status.Error(codes.Unimplemented, "method PrepareExec not implemented")
+}
+func (UnimplementedLocalServer) GetExec(context.Context, *ObjectRef) (*PreparedExec, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetExec not implemented")
+}
+func (UnimplementedLocalServer) ResizeExec(context.Context, *ResizeExecRequest) (*PreparedExec, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResizeExec not implemented")
 }
 func (UnimplementedLocalServer) Events(*EventsRequest, grpc.ServerStreamingServer[Event]) error {
 	return status.Error(codes.Unimplemented, "method Events not implemented")
@@ -1187,6 +1245,60 @@ func _Local_Exec_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Local_ExecServer = grpc.BidiStreamingServer[ExecRequest, ExecResponse]
 
+func _Local_PrepareExec_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExecStart)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).PrepareExec(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_PrepareExec_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).PrepareExec(ctx, req.(*ExecStart))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Local_GetExec_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObjectRef)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).GetExec(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_GetExec_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).GetExec(ctx, req.(*ObjectRef))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Local_ResizeExec_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResizeExecRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).ResizeExec(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_ResizeExec_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).ResizeExec(ctx, req.(*ResizeExecRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Local_Events_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(EventsRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -1362,6 +1474,18 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DisconnectNetwork",
 			Handler:    _Local_DisconnectNetwork_Handler,
+		},
+		{
+			MethodName: "PrepareExec",
+			Handler:    _Local_PrepareExec_Handler,
+		},
+		{
+			MethodName: "GetExec",
+			Handler:    _Local_GetExec_Handler,
+		},
+		{
+			MethodName: "ResizeExec",
+			Handler:    _Local_ResizeExec_Handler,
 		},
 		{
 			MethodName: "Doctor",

@@ -7087,7 +7087,9 @@ type Sandbox struct {
 	// Name of the service, if the sandbox is a service's task. Otherwise empty.
 	Service string `protobuf:"bytes,12,opt,name=service,proto3" json:"service,omitempty"`
 	// Set if another program has made the network namespace.
-	Adoption      *Adoption `protobuf:"bytes,13,opt,name=adoption,proto3" json:"adoption,omitempty"`
+	Adoption *Adoption `protobuf:"bytes,13,opt,name=adoption,proto3" json:"adoption,omitempty"`
+	// Id of that service.
+	ServiceId     string `protobuf:"bytes,14,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7211,6 +7213,13 @@ func (x *Sandbox) GetAdoption() *Adoption {
 		return x.Adoption
 	}
 	return nil
+}
+
+func (x *Sandbox) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // Adoption describes a sandbox in another program's network namespace.
@@ -8125,7 +8134,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05ports\x18\x06 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x1f\n" +
 	"\vauto_remove\x18\a \x01(\bR\n" +
 	"autoRemove\x12*\n" +
-	"\x11start_with_daemon\x18\b \x01(\bR\x0fstartWithDaemon\"\xa1\x04\n" +
+	"\x11start_with_daemon\x18\b \x01(\bR\x0fstartWithDaemon\"\xc0\x04\n" +
 	"\aSandbox\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -8140,7 +8149,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x126\n" +
 	"\bfinished\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\bfinished\x12\x18\n" +
 	"\aservice\x18\f \x01(\tR\aservice\x121\n" +
-	"\badoption\x18\r \x01(\v2\x15.swarmnet.v1.AdoptionR\badoption\"h\n" +
+	"\badoption\x18\r \x01(\v2\x15.swarmnet.v1.AdoptionR\badoption\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x0e \x01(\tR\tserviceId\"h\n" +
 	"\bAdoption\x12\x14\n" +
 	"\x05netns\x18\x01 \x01(\tR\x05netns\x12\x1a\n" +
 	"\bresolver\x18\x02 \x01(\bR\bresolver\x12*\n" +

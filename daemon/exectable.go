@@ -1,0 +1,118 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	maxExecs    = 1024
+	maxExecSize = 256 << 10 // of one command with its variables, in bytes
+	execRest    = 10 * time.Minute
+)
+
+// execTable has the commands of PrepareExec. The zero value is empty.
+type execTable struct {
+	mu   sync.Mutex
+	byID map[string]*preparedExec
+}
+
+type preparedExec struct {
+	*pb.PreparedExec
+	idle   time.Time            // of its preparation or its end
+	resize func(*pb.WindowSize) // nil unless its process runs
+}
+
+func (s *localServer) PrepareExec(ctx context.Context, start *pb.ExecStart) (*pb.PreparedExec, error) {
+	if len(start.GetCommand()) == 0 || proto.Size(start) > maxExecSize {
+		return nil, badRequest(errors.New("an exec needs a command, of at most 256 KiB with its variables"))
+	}
+	_, sb, err := s.execTarget(ctx, start.GetRef())
+	if err != nil {
+		return nil, err
+	}
+	start = proto.CloneOf(start)
+	start.Ref, start.Prepared = string(sb.ID), swarmnet.NewID()
+	return s.execs.add(start, time.Now())
+}
+
+func (s *localServer) GetExec(_ context.Context, req *pb.ObjectRef) (*pb.PreparedExec, error) {
+	return s.execs.change(req.GetRef(), func(*preparedExec) {})
+}
+
+func (s *localServer) ResizeExec(_ context.Context, req *pb.ResizeExecRequest) (*pb.PreparedExec, error) {
+	var resize func(*pb.WindowSize)
+	m, err := s.execs.change(req.GetId(), func(x *preparedExec) { x.Start.Size, resize = req.GetSize(), x.resize })
+	if resize != nil {
+		resize(req.GetSize())
+	}
+	return m, err
+}
+
+// add stores a command. If the table is full, the one that has ended first makes room.
+func (t *execTable) add(start *pb.ExecStart, now time.Time) (*pb.PreparedExec, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var oldest *preparedExec
+	for id, x := range t.byID {
+		if !x.Running && now.Sub(x.idle) > execRest {
+			delete(t.byID, id)
+		} else if x.Exit != nil && (oldest == nil || x.idle.Before(oldest.idle)) {
+			oldest = x
+		}
+	}
+	switch {
+	case t.byID == nil:
+		t.byID = map[string]*preparedExec{}
+	case len(t.byID) < maxExecs:
+	case oldest == nil:
+		return nil, status.Errorf(codes.ResourceExhausted, "%d commands run or wait on this node: try later", maxExecs)
+	default:
+		delete(t.byID, oldest.Id)
+	}
+	x := &preparedExec{PreparedExec: &pb.PreparedExec{Id: start.GetPrepared(), Start: start}, idle: now}
+	t.byID[x.Id] = x
+	return proto.CloneOf(x.PreparedExec), nil
+}
+
+// change calls f for a command with the table locked, and returns a copy of the result.
+func (t *execTable) change(id string, f func(*preparedExec)) (*pb.PreparedExec, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x := t.byID[id]
+	if x == nil {
+		return nil, status.Errorf(codes.NotFound, "no prepared command %q: prepare it again", id)
+	}
+	f(x)
+	return proto.CloneOf(x.PreparedExec), nil
+}
+
+// begin marks a command as running. It refuses a second start.
+func (t *execTable) begin(id string) error {
+	used := false
+	_, err := t.change(id, func(x *preparedExec) { used, x.Running = x.Running || x.Exit != nil, x.Exit == nil })
+	if used {
+		return status.Errorf(codes.FailedPrecondition, "command %s has been started before", id)
+	}
+	return err
+}
+
+// follow has resize called with the present size of a command's terminal, and with each later one.
+func (t *execTable) follow(id string, resize func(*pb.WindowSize)) {
+	if m, _ := t.change(id, func(x *preparedExec) { x.resize = resize }); m.GetStart().GetSize() != nil {
+		resize(m.GetStart().GetSize())
+	}
+}
+
+func (t *execTable) end(id string, result *pb.ExecExit) {
+	_, _ = t.change(id, func(x *preparedExec) { x.Running, x.Exit, x.resize, x.idle = false, result, nil, time.Now() })
+}
