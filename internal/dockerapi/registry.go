@@ -1,0 +1,115 @@
+package dockerapi
+
+import (
+	"net/http"
+	"runtime"
+	"strings"
+
+	"github.com/moby/moby/api/types/registry"
+	"github.com/opencontainers/go-digest"
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// imageRequest returns the request for an image, with the client's login.
+func (c *call) imageRequest(name string, pull swarmnet.PullPolicy) (*pb.ImageRequest, error) {
+	ref, err := swarmnet.ParseImage(name)
+	if err != nil {
+		return nil, invalid("invalid reference format: %v", err)
+	}
+	req := &pb.ImageRequest{Image: ref.String(), Pull: wire.PullPolicyToProto(pull)}
+	login, err := c.login(ref.Registry)
+	if login != (swarmnet.Login{}) {
+		req.Login = wire.LoginToProto(login)
+	}
+	return req, err
+}
+
+// registryFailure gives an error of a request to a registry the status and the words that Docker has for it.
+func registryFailure(err error, denied int) error {
+	switch text := ops.Message(err); {
+	case status.Code(err) != codes.FailedPrecondition:
+		return err
+	case strings.Contains(text, containerd.ErrNotInRegistry.Error()):
+		return fail(http.StatusNotFound, "manifest unknown: %s", text)
+	case strings.Contains(text, containerd.ErrDenied.Error()):
+		return fail(denied, "pull access denied, repository does not exist or may require 'docker login': %s", text)
+	default:
+		return fail(http.StatusInternalServerError, "%s", text)
+	}
+}
+
+// inspectDistribution tells the digest and the platforms that `swarmnet service create` would pin.
+func (c *call) inspectDistribution(api nodeAPI) error {
+	name, ok := strings.CutSuffix(c.ref(), "/json")
+	if !ok {
+		return c.refuseRoute()
+	}
+	req, err := c.imageRequest(name, swarmnet.PullMissing)
+	if err != nil {
+		return err
+	}
+	r, err := api.ResolveImage(c.ctx, req)
+	if why, old := strings.CutSuffix(r.GetWarning(), ": the version on this node is used"); old {
+		err = status.Error(codes.FailedPrecondition, why) // that version may be older than the one of a service
+	}
+	if err != nil {
+		return registryFailure(err, http.StatusForbidden)
+	}
+	out := registry.DistributionInspect{Platforms: []oci.Platform{}}
+	out.Descriptor.Digest = digest.Digest(r.GetDigest())
+	for _, name := range r.GetPlatforms() {
+		system, arch, _ := strings.Cut(name, "/")
+		out.Platforms = append(out.Platforms, oci.Platform{OS: system, Architecture: arch})
+	}
+	return c.reply(http.StatusOK, out)
+}
+
+func (c *call) checkLogin(api nodeAPI) error {
+	var auth registry.AuthConfig
+	if _, err := c.decode(&auth); err != nil {
+		return err
+	}
+	host, err := registryOf(auth.ServerAddress)
+	if err != nil {
+		return err
+	}
+	login := loginOf(auth, host)
+	if login == (swarmnet.Login{}) {
+		return invalid("a login needs a password or a token")
+	}
+	if _, err := api.CheckLogin(c.ctx, &pb.CheckLoginRequest{Login: wire.LoginToProto(login)}); err != nil {
+		return registryFailure(err, http.StatusUnauthorized)
+	}
+	return c.reply(http.StatusOK, registry.AuthResponse{Status: "Login Succeeded"})
+}
+
+// registryOf returns the registry of an address such as https://HOST/v1/. The empty address means the default one.
+func registryOf(address string) (string, error) {
+	host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://"), "/")
+	name := host + "/a/b"
+	if address == "" {
+		name = "a/b"
+	}
+	ref, err := swarmnet.ParseImage(name)
+	if err != nil || ref.Path != "a/b" { // the password must not go to the default registry
+		return "", invalid("%q is no registry: a host with a dot or a port is wanted", address)
+	}
+	return ref.Registry, nil
+}
+
+// checkPlatform refuses a request for another platform than the node's.
+func (c *call) checkPlatform() error {
+	own := "linux/" + runtime.GOARCH
+	if p := c.query("platform"); p != "" && p != "linux" && !strings.HasPrefix(p+"/", own+"/") {
+		return invalid("platform %q is not possible: this node only has images for %s", p, own)
+	}
+	return nil
+}
