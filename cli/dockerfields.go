@@ -20,7 +20,7 @@ func dockerFields(obj any, networks func([]swarmnet.NetworkID) dockerview.Networ
 	}
 	switch o := obj.(type) {
 	case sandboxInfo:
-		return dockerview.Container(o.Sandbox, boundPorts(o.Sandbox), networksOf(o.Endpoints))
+		return dockerview.Container(o.Sandbox, ops.BoundPorts(o.Sandbox), networksOf(o.Endpoints))
 	case ops.TaskDetail:
 		return dockerview.Task(o.Task, o.Endpoints, networksOf(o.Endpoints))
 	case serviceInfo:
@@ -54,17 +54,6 @@ func (a *app) networkLookup(ctx context.Context) func([]swarmnet.NetworkID) dock
 		}
 		return known
 	}
-}
-
-// boundPorts returns the published ports of a sandbox, once for each of their host addresses.
-func boundPorts(s swarmnet.Sandbox) (out []swarmnet.PortSpec) {
-	for _, p := range hostPorts(s) {
-		for _, at := range published(s, p) {
-			p.HostIP, p.PublishedTo = netip.MustParseAddrPort(at).Addr(), 0
-			out = append(out, p)
-		}
-	}
-	return out
 }
 
 // docker returns the fields of `docker info`.

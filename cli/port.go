@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
@@ -44,12 +45,10 @@ ls".`,
 				return nil
 			}
 			found := false
-			for _, p := range hostPorts(s.Sandbox) {
+			for _, p := range ops.BoundPorts(s.Sandbox) {
 				if p.Target == target && p.Protocol == proto {
 					found = true
-					for _, at := range published(s.Sandbox, p) {
-						fmt.Fprintln(a.stdout, at)
-					}
+					fmt.Fprintln(a.stdout, netip.AddrPortFrom(p.HostIP, p.Published))
 				}
 			}
 			if !found {
@@ -72,51 +71,11 @@ func between(first, second string) cobra.PositionalArgs {
 // portLines returns the lines of `port NAME`, such as "80/tcp -> 0.0.0.0:8080".
 func portLines(s swarmnet.Sandbox) []string {
 	var out []string
-	for _, p := range hostPorts(s) {
-		for _, at := range published(s, p) {
-			out = append(out, fmt.Sprintf("%d/%s -> %s", p.Target, p.Protocol, at))
-		}
+	for _, p := range ops.BoundPorts(s) {
+		out = append(out, fmt.Sprintf("%d/%s -> %s", p.Target, p.Protocol, netip.AddrPortFrom(p.HostIP, p.Published)))
 	}
 	ordered.SortBy(out, ordered.NaturalKey)
 	return slices.Compact(out)
-}
-
-// hostPorts returns the ports that are currently published on this node only. A stopped sandbox has none.
-func hostPorts(s swarmnet.Sandbox) []swarmnet.PortSpec {
-	if s.State != swarmnet.SandboxRunning {
-		return nil
-	}
-	var out []swarmnet.PortSpec
-	for _, p := range s.Ports {
-		if p.Mode == swarmnet.PublishHost && p.Published != 0 {
-			out = append(out, p)
-		}
-	}
-	return out
-}
-
-// published returns the host addresses of a port. Without a requested address, these are the wildcard addresses of
-// the IP families that the sandbox has.
-func published(s swarmnet.Sandbox, p swarmnet.PortSpec) []string {
-	if p.HostIP.IsValid() {
-		return []string{net.JoinHostPort(p.HostIP.String(), strconv.Itoa(int(p.Published)))}
-	}
-	var four, six bool
-	for _, e := range s.Endpoints {
-		if !e.DefaultRoute {
-			continue
-		}
-		four = four || e.Addr(false).IsValid()
-		six = six || e.Addr(true).IsValid()
-	}
-	var out []string
-	if four || !six {
-		out = append(out, netip.AddrPortFrom(netip.IPv4Unspecified(), p.Published).String())
-	}
-	if six {
-		out = append(out, netip.AddrPortFrom(netip.IPv6Unspecified(), p.Published).String())
-	}
-	return out
 }
 
 // publishedText returns the ports as ps shows them, such as 0.0.0.0:8080->80/tcp. Adjacent ports are joined to
@@ -126,7 +85,7 @@ func publishedText(s swarmnet.Sandbox) []string {
 		addr     string
 		from, to swarmnet.PortSpec
 	}
-	ports := hostPorts(s)
+	ports := ops.BoundPorts(s)
 	slices.SortStableFunc(ports, func(a, b swarmnet.PortSpec) int {
 		if c := strings.Compare(a.Protocol.String(), b.Protocol.String()); c != 0 {
 			return c
@@ -135,17 +94,11 @@ func publishedText(s swarmnet.Sandbox) []string {
 	})
 	var runs []run
 	for _, p := range ports {
-		for _, at := range published(s, p) {
-			host, _, _ := net.SplitHostPort(at) //nolint:errcheck // published returned a valid address
-			i := slices.IndexFunc(runs, func(r run) bool {
-				return r.addr == host && follows(r.to, p)
-			})
-			if i >= 0 {
-				runs[i].to = p
-				continue
-			}
-			runs = append(runs, run{host, p, p})
+		if i := slices.IndexFunc(runs, func(r run) bool { return follows(r.to, p) }); i >= 0 {
+			runs[i].to = p
+			continue
 		}
+		runs = append(runs, run{p.HostIP.String(), p, p})
 	}
 	var out []string
 	for _, r := range runs {

@@ -1,17 +1,13 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"path"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // namePatterns are the regular expressions of name filters, by their text.
@@ -64,45 +60,13 @@ func (f *psFilters) parse(ctx context.Context, a *app, filters []string) (err er
 
 // funcs returns the filters by key. They may be called after parse.
 func (f *psFilters) funcs() map[string]filterFunc[listed] {
-	return map[string]filterFunc[listed]{
-		"id":      func(l listed, v string) bool { return strings.HasPrefix(string(l.ID), v) },
-		"label":   func(l listed, v string) bool { return hasLabel(l.Spec.Task.Labels, v) },
-		"status":  func(l listed, v string) bool { return l.State.String() == v },
-		"health":  func(l listed, v string) bool { return l.Status.Health.String() == v },
-		"is-task": func(l listed, v string) bool { return (l.Service != "") == (v == "true") },
-		"since":   func(l listed, v string) bool { return l.Meta.CreatedAt.After(f.created[v]) },
-		"before":  func(l listed, v string) bool { return l.Meta.CreatedAt.Before(f.created[v]) },
-		"network": listed.onNetwork,
-		"publish": portFilter(func(p swarmnet.PortSpec) uint16 { return p.Published }),
-		"expose":  portFilter(func(p swarmnet.PortSpec) uint16 { return p.Target }),
-		"name": func(l listed, v string) bool { // Docker's names begin with a slash
-			return f.names[v].MatchString(l.Spec.Name) || f.names[v].MatchString("/"+l.Spec.Name)
-		},
-		"ancestor": func(l listed, v string) bool {
-			if has, err := swarmnet.ParseImage(l.Spec.Task.Image()); err == nil {
-				return v == has.Repository() || v == has.Short() || v == has.String()
-			}
-			program := dockerview.Image(l.Spec.Task)
-			return program == v || path.Base(program) == v
-		},
-		"exited": func(l listed, v string) bool {
-			return l.State == swarmnet.SandboxExited && strconv.Itoa(l.Status.ExitCode) == v
-		},
+	out := map[string]filterFunc[listed]{
+		"label": func(l listed, v string) bool { return hasLabel(l.Spec.Task.Labels, v) },
 	}
-}
-
-func (l listed) onNetwork(v string) bool {
-	return slices.Contains(l.networks, v) || slices.ContainsFunc(l.Endpoints, func(e swarmnet.Endpoint) bool {
-		return v != "" && strings.HasPrefix(string(e.Network), v)
-	})
-}
-
-// portFilter returns a filter that compares PORT[/PROTO] with one side of the published ports.
-func portFilter(side func(swarmnet.PortSpec) uint16) filterFunc[listed] {
-	return func(l listed, v string) bool {
-		number, proto, _ := strings.Cut(v, "/")
-		return slices.ContainsFunc(l.Ports, func(p swarmnet.PortSpec) bool {
-			return strconv.Itoa(int(side(p))) == number && p.Protocol.String() == cmp.Or(proto, "tcp")
-		})
+	for _, key := range ops.SandboxFilterKeys() {
+		out[key] = func(l listed, v string) bool {
+			return ops.SandboxFilters{Names: f.names, Created: f.created}.Match(l.sandboxInfo, l.networks, key, v)
+		}
 	}
+	return out
 }

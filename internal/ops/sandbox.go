@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
@@ -92,4 +93,30 @@ func StartSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.Sandb
 func RemoveSandbox(ctx context.Context, local pb.LocalClient, id swarmnet.TaskID) error {
 	_, err := local.RemoveSandbox(context.WithoutCancel(ctx), &pb.RemoveSandboxRequest{Ref: string(id), Force: true})
 	return err
+}
+
+// BoundPorts returns the ports that a running sandbox publishes on this node only, once for each host address. Without
+// a requested address, these are the wildcard addresses of the IP families that the sandbox has.
+func BoundPorts(s swarmnet.Sandbox) (out []swarmnet.PortSpec) {
+	var four, six bool
+	for _, e := range s.Endpoints {
+		four = four || e.DefaultRoute && e.Addr(false).IsValid()
+		six = six || e.DefaultRoute && e.Addr(true).IsValid()
+	}
+	for _, p := range s.Ports {
+		if s.State != swarmnet.SandboxRunning || p.Mode != swarmnet.PublishHost || p.Published == 0 {
+			continue
+		}
+		if p.PublishedTo = 0; p.HostIP.IsValid() {
+			out = append(out, p)
+			continue
+		}
+		if p.HostIP = netip.IPv4Unspecified(); four || !six {
+			out = append(out, p)
+		}
+		if p.HostIP = netip.IPv6Unspecified(); six {
+			out = append(out, p)
+		}
+	}
+	return out
 }

@@ -1,0 +1,64 @@
+package ops
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// SandboxFilterKeys returns the keys that SandboxFilters.Match knows.
+func SandboxFilterKeys() []string {
+	return strings.Fields("ancestor before exited expose health id is-task name network publish since status")
+}
+
+// SandboxFilters has the parsed values of the filters of ps, by their text.
+type SandboxFilters struct {
+	Names   map[string]*regexp.Regexp
+	Created map[string]time.Time // of the sandboxes that since and before name
+}
+
+// Match reports whether a sandbox, with the names of its networks, matches the filter key=v.
+func (f SandboxFilters) Match(s Sandbox, networks []string, key, v string) bool {
+	switch t := s.Spec.Task; key {
+	case "id":
+		return strings.HasPrefix(string(s.ID), v)
+	case "name": // Docker's names begin with a slash
+		return f.Names[v].MatchString(s.Spec.Name) || f.Names[v].MatchString("/"+s.Spec.Name)
+	case "status":
+		return s.State.String() == v
+	case "health":
+		return s.Status.Health.String() == v
+	case "exited":
+		return s.State == swarmnet.SandboxExited && strconv.Itoa(s.Status.ExitCode) == v
+	case "is-task":
+		return (s.Service != "") == (v == "true")
+	case "since":
+		return s.Meta.CreatedAt.After(f.Created[v])
+	case "before":
+		return s.Meta.CreatedAt.Before(f.Created[v])
+	case "network":
+		return slices.Contains(networks, v) || slices.ContainsFunc(s.Endpoints, func(e swarmnet.Endpoint) bool {
+			return v != "" && strings.HasPrefix(string(e.Network), v)
+		})
+	case "publish", "expose":
+		number, proto, _ := strings.Cut(v, "/")
+		return slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool {
+			if key == "expose" {
+				p.Published = p.Target
+			}
+			return strconv.Itoa(int(p.Published)) == number && p.Protocol.String() == cmp.Or(proto, "tcp")
+		})
+	case "ancestor":
+		if has, err := swarmnet.ParseImage(t.Image()); err == nil {
+			return v == has.Repository() || v == has.Short() || v == has.String()
+		}
+		return len(t.Command) > 0 && (t.Command[0] == v || path.Base(t.Command[0]) == v)
+	}
+	return false
+}
