@@ -1,0 +1,209 @@
+package dockerspec
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"path"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
+)
+
+// ContainerRequest is Docker's request for a new container.
+type ContainerRequest struct {
+	container.CreateRequest
+	MacAddress network.HardwareAddr // before API 1.44, for the first network
+}
+
+// SandboxFromDocker returns the spec for a container, and notes on what has no effect. image has the settings of its
+// image. The spec has no name, its networks are not resolved, and it is not validated.
+func SandboxFromDocker(d ContainerRequest, image container.Config) (swarmnet.SandboxSpec, []Note, error) {
+	var r reader
+	c, h := value(d.Config), value(d.HostConfig)
+	s := swarmnet.SandboxSpec{AutoRemove: h.AutoRemove}
+	if r.workload(&s.Task, c, h, image); r.refusal != nil {
+		return swarmnet.SandboxSpec{}, r.notes, r.refusal
+	}
+	r.restart(&s, h.RestartPolicy)
+	r.attachments(&s, d)
+	r.published(&s, c, h, image)
+	r.confinement(&s.Task, h)
+	r.files(&s.Task, c, h)
+	r.unsupported(h)
+	if r.refusal != nil {
+		return swarmnet.SandboxSpec{}, r.notes, r.refusal
+	}
+	return s, r.notes, nil
+}
+
+// workload reads the settings that the containers of services have, too.
+func (r *reader) workload(t *swarmnet.TaskSpec, c container.Config, h container.HostConfig, image container.Config) {
+	d := swarm.ContainerSpec{
+		Image: c.Image, Command: c.Entrypoint, Args: c.Cmd, Env: c.Env, Labels: c.Labels, Hostname: c.Hostname,
+		Dir: c.WorkingDir, User: c.User, TTY: c.Tty, OpenStdin: c.OpenStdin, StopSignal: c.StopSignal,
+		Healthcheck: c.Healthcheck, ReadOnly: h.ReadonlyRootfs, Init: h.Init, Groups: h.GroupAdd, Ulimits: h.Ulimits,
+		Sysctls: map[string]string{}, OomScoreAdj: int64(h.OomScoreAdj), Isolation: h.Isolation, Mounts: h.Mounts,
+		CapabilityAdd: h.CapAdd, CapabilityDrop: h.CapDrop,
+		DNSConfig: &swarm.DNSConfig{Nameservers: h.DNS, Search: h.DNSSearch, Options: h.DNSOptions},
+	}
+	if maps.Copy(d.Sysctls, h.Sysctls); c.Domainname != "" {
+		d.Sysctls["kernel.domainname"] = c.Domainname
+	}
+	if c.Entrypoint != nil && len(c.Entrypoint) == 0 { // this removes the image's entrypoint, but not its arguments
+		if d.Command = []string{""}; len(c.Cmd) == 0 {
+			d.Args = image.Cmd
+		}
+	}
+	if c.StopTimeout != nil {
+		d.StopGracePeriod = new(StopTimeout(*c.StopTimeout))
+	}
+	if c.Image == "" {
+		r.refuse("Image", "a container needs an image")
+	}
+	r.container(t, d, swarm.Driver{Name: h.LogConfig.Type, Options: h.LogConfig.Config})
+	if t.Health != nil {
+		t.Health.ReportOnly = true
+	}
+	names := strings.NewReplacer(inContainer+"Capability", "HostConfig.Cap", inContainer+"Mounts", "HostConfig.Mounts",
+		inContainer+"Isolation", "HostConfig.Isolation", inContainer, "",
+		"TaskTemplate.LogDriver.Name", "HostConfig.LogConfig.Type",
+		"TaskTemplate.LogDriver.Options", "HostConfig.LogConfig.Config", "swarmnet service logs", "docker logs")
+	for i, n := range r.notes {
+		r.notes[i] = Note{names.Replace(n.Field), names.Replace(n.Text)}
+	}
+	if n, ok := r.refusal.(*Note); ok {
+		n.Field = names.Replace(n.Field)
+	}
+}
+
+// StopTimeout returns the time for a number of seconds. For Docker, a negative one means no limit.
+func StopTimeout(seconds int) time.Duration {
+	if seconds < 0 {
+		seconds = math.MaxInt32
+	}
+	return time.Duration(min(seconds, math.MaxInt32)) * time.Second
+}
+
+func (r *reader) restart(s *swarmnet.SandboxSpec, d container.RestartPolicy) {
+	const field = "HostConfig.RestartPolicy"
+	var err error
+	if s.Task.Restart, s.StartWithDaemon, err = parse.Restart(string(d.Name)); err != nil {
+		r.refuse(field, "%q is no restart policy: no, on-failure, always and unless-stopped are", d.Name)
+	}
+	if d.MaximumRetryCount != 0 && !d.IsOnFailure() {
+		r.refuse(field, "only the restart policy on-failure has a MaximumRetryCount")
+	}
+	s.Task.Restart.MaxAttempts = number[uint32](r, field+".MaximumRetryCount", d.MaximumRetryCount)
+}
+
+func (r *reader) confinement(t *swarmnet.TaskSpec, h container.HostConfig) {
+	limits := &t.Resources.Limits
+	limits.MemoryBytes = number[uint64](r, "HostConfig.Memory", h.Memory)
+	limits.NanoCPUs = number[uint64](r, "HostConfig.NanoCpus", h.NanoCPUs)
+	limits.Pids = uint64(max(0, value(h.PidsLimit)))
+	switch {
+	case h.CPUQuota <= 0:
+		r.passes(h.CPUPeriod != 0, "HostConfig.CpuPeriod", "a period without a quota")
+	case h.NanoCPUs != 0 || h.CPUPeriod < 0 || h.CPUQuota > 1e9:
+		r.refuse("HostConfig.CpuQuota", "a quota needs a positive period, at most 1,000 s, and no NanoCpus")
+	default:
+		limits.NanoCPUs = uint64(max(1, h.CPUQuota*1e9/cmp.Or(h.CPUPeriod, 100_000)))
+	}
+	for _, option := range h.SecurityOpt {
+		if option == "label=disable" || option == "label:disable" { // no container gets a label
+			continue
+		}
+		on, err := parse.NoNewPrivileges(option)
+		r.check("HostConfig.SecurityOpt", err)
+		t.Privileges.NoNewPrivileges = &on
+	}
+	t.Container.ShmSizeBytes = number[uint64](r, "HostConfig.ShmSize", h.ShmSize)
+	t.Container.Devices = each(h.Devices, func(d container.DeviceMapping) swarmnet.Device {
+		return swarmnet.Device{
+			Source: path.Clean(d.PathOnHost), Target: path.Clean(cmp.Or(d.PathInContainer, d.PathOnHost)),
+			Access: cmp.Or(d.CgroupPermissions, "rwm"),
+		}
+	})
+}
+
+// files adds the older forms of mounts.
+func (r *reader) files(t *swarmnet.TaskSpec, c container.Config, h container.HostConfig) {
+	for _, text := range h.Binds {
+		if strings.HasPrefix(text, ".") {
+			r.refuse("HostConfig.Binds", "the source of %q must be an absolute path or the name of a volume", text)
+			continue
+		}
+		m, err := parse.Volume(text)
+		r.check("HostConfig.Binds", err)
+		// A directory in the place of a missing socket would keep Docker from starting on this host.
+		m.CreateSource = m.Type == swarmnet.MountBind && path.Ext(m.Source) != ".sock"
+		t.Mounts = append(t.Mounts, m)
+	}
+	for _, target := range sortedKeys(h.Tmpfs) {
+		m, err := parse.Tmpfs(target + ":" + h.Tmpfs[target])
+		r.check("HostConfig.Tmpfs", err)
+		t.Mounts = append(t.Mounts, m)
+	}
+	for _, target := range sortedKeys(c.Volumes) {
+		m := swarmnet.Mount{Type: swarmnet.MountVolume, Target: path.Clean(target)}
+		if !slices.ContainsFunc(t.Mounts, func(o swarmnet.Mount) bool { return o.Target == m.Target }) {
+			t.Mounts = append(t.Mounts, m)
+		}
+	}
+}
+
+// unsupported refuses the settings without which a container would do something else, and notes the others.
+func (r *reader) unsupported(h container.HostConfig) {
+	const field = "HostConfig."
+	r.lacks(h.Privileged, field+"Privileged", "privileged containers: add capabilities and devices")
+	r.lacks(len(h.Links) > 0, field+"Links", "links: put the containers on one network, and use aliases")
+	r.lacks(len(h.VolumesFrom) > 0, field+"VolumesFrom", "volumes from other containers: mount them by their names")
+	r.lacks(h.MaskedPaths != nil, field+"MaskedPaths", "other masked paths than the usual ones")
+	r.lacks(h.ReadonlyPaths != nil, field+"ReadonlyPaths", "other read-only paths than the usual ones")
+	r.lacks(h.Umask != nil, field+"Umask", "setting for the umask")
+	each := func(names string, do func(name string, v reflect.Value)) {
+		for name := range strings.FieldsSeq(names) {
+			v := reflect.ValueOf(h).FieldByName(name)
+			if !v.IsZero() && (v.Kind() != reflect.Slice && v.Kind() != reflect.Map || v.Len() > 0) {
+				do(name, v)
+			}
+		}
+	}
+	usual := map[string][]string{
+		"IpcMode": {"private", "shareable"}, "UsernsMode": {"host"}, "Runtime": {"runc", "io.containerd.runc.v2"},
+		"VolumeDriver": {"local"},
+	}
+	each("IpcMode UsernsMode Runtime VolumeDriver PidMode UTSMode Cgroup CgroupParent",
+		func(name string, v reflect.Value) {
+			r.lacks(!slices.Contains(usual[name], v.String()), field+name, name+" "+strconv.Quote(v.String()))
+		})
+	each("DeviceRequests DeviceCgroupRules StorageOpt", func(name string, _ reflect.Value) {
+		r.lacks(true, field+name, name)
+	})
+	each(`Annotations CgroupnsMode CPUShares CPURealtimePeriod CPURealtimeRuntime CpusetCpus CpusetMems CPUCount
+		CPUPercent BlkioWeight BlkioWeightDevice BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps
+		BlkioDeviceWriteIOps IOMaximumIOps IOMaximumBandwidth MemoryReservation`,
+		func(name string, _ reflect.Value) { r.passes(true, field+name, name) })
+	r.passes(h.MemorySwap != 0 && h.MemorySwap != h.Memory, field+"MemorySwap", "an amount of swap")
+	r.passes(or(h.MemorySwappiness, -1) != -1, field+"MemorySwappiness", "swappiness")
+	r.passes(value(h.OomKillDisable), field+"OomKillDisable", "OomKillDisable")
+}
+
+// VolumeFromDocker returns the settings of a new volume.
+func VolumeFromDocker(driver string, options, labels map[string]string) (*swarmnet.VolumeOptions, error) {
+	var r reader
+	o := mount.VolumeOptions{Labels: labels, DriverConfig: &mount.Driver{Name: driver, Options: options}}
+	v := r.volume("Driver", o)
+	return v, r.refusal
+}

@@ -1,0 +1,115 @@
+package dockerspec
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
+)
+
+// attachments reads the networks. The daemon turns those named host and none into modes.
+func (r *reader) attachments(s *swarmnet.SandboxSpec, d ContainerRequest) {
+	h, endpoints := value(d.HostConfig), value(d.NetworkingConfig).EndpointsConfig
+	mode, names := h.NetworkMode, sortedKeys(endpoints)
+	first := cmp.Or(string(mode), "default")
+	switch i := slices.Index(names, first); {
+	case value(d.Config).NetworkDisabled:
+		names = []string{swarmnet.DriverNone}
+	case mode.IsContainer():
+		s.Mode, s.SharedWith = swarmnet.ModeShared, swarmnet.TaskID(mode.ConnectedContainer())
+		names = slices.DeleteFunc(names, func(name string) bool { return name == first })
+	case i >= 0:
+		names = append([]string{first}, slices.Delete(names, i, i+1)...)
+	case len(names) == 0 || first == swarmnet.DriverHost || first == swarmnet.DriverNone:
+		names = append([]string{first}, names...)
+	}
+	for i, name := range names {
+		e := value(endpoints[name])
+		if i == 0 && len(e.MacAddress) == 0 {
+			e.MacAddress = d.MacAddress
+		}
+		s.Networks = append(s.Networks, r.endpoint("NetworkingConfig.EndpointsConfig."+name, name, e))
+	}
+	r.passes(len(names) == 0 && len(d.MacAddress) > 0, "MacAddress", "an Ethernet address without a network")
+	s.Task.Hosts = each(h.ExtraHosts, func(text string) swarmnet.HostEntry {
+		entry, err := parse.Host("add-host", text)
+		r.check("HostConfig.ExtraHosts", err)
+		return entry
+	})
+}
+
+// AttachmentFromDocker returns the attachment to a network for the settings of an endpoint, which may be nil.
+func AttachmentFromDocker(name string, e *network.EndpointSettings) (swarmnet.NetworkAttachment, error) {
+	var r reader
+	a := r.endpoint("EndpointConfig", name, value(e))
+	return a, r.refusal
+}
+
+// endpoint reads the settings of an endpoint. As for Docker, the fields that only describe one do not count.
+func (r *reader) endpoint(field, name string, e network.EndpointSettings) swarmnet.NetworkAttachment {
+	if name == "default" {
+		name = swarmnet.DriverBridge
+	}
+	fixed := value(e.IPAMConfig)
+	r.lacks(len(e.Links) > 0, field+".Links", "links: use aliases")
+	r.lacks(len(e.DriverOpts) > 0, field+".DriverOpts", "options for the driver of an endpoint")
+	r.lacks(len(fixed.LinkLocalIPs) > 0, field+".IPAMConfig.LinkLocalIPs", "fixed link-local addresses")
+	a := swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(name), Aliases: texts(e.Aliases)}
+	a.GatewayPriority = e.GwPriority
+	for _, addr := range []netip.Addr{fixed.IPv4Address, fixed.IPv6Address} {
+		if addr.IsValid() {
+			a.Addrs = append(a.Addrs, addr.Unmap())
+		}
+	}
+	if n := copy(a.MAC[:], e.MacAddress); n > 0 && len(e.MacAddress) != len(a.MAC) {
+		r.refuse(field+".MacAddress", "an Ethernet address has six octets")
+	}
+	return a
+}
+
+func sortedPorts[V any](m map[network.Port]V) []network.Port {
+	return slices.SortedFunc(maps.Keys(m), func(a, b network.Port) int {
+		return cmp.Or(cmp.Compare(a.Num(), b.Num()), cmp.Compare(a.Proto(), b.Proto()))
+	})
+}
+
+func (r *reader) published(s *swarmnet.SandboxSpec, c container.Config, h container.HostConfig,
+	image container.Config) {
+	const field = "HostConfig.PortBindings"
+	all := network.PortMap{}
+	maps.Copy(all, h.PortBindings)
+	for _, p := range append(sortedPorts(c.ExposedPorts), sortedPorts(image.ExposedPorts)...) {
+		_, known := image.ExposedPorts[p]
+		if len(all[p]) == 0 && h.PublishAllPorts {
+			all[p] = []network.PortBinding{{}}
+		}
+		r.passes(len(all[p]) == 0 && !known, "ExposedPorts", "exposing "+p.String()+" without publishing it")
+	}
+	for _, p := range sortedPorts(all) {
+		for _, b := range all[p] {
+			text := p.String()
+			if b.HostPort != "" && b.HostPort != "0" {
+				text = b.HostPort + ":" + text
+			}
+			ports, err := parse.HostPort(text)
+			if err != nil || strings.ContainsAny(b.HostPort, ":=/") {
+				r.refuse(field, "%s cannot be published at %q: TCP or UDP, and PORT[-PORT] are wanted", p, b.HostPort)
+			}
+			for _, port := range ports {
+				port.HostIP = b.HostIP.Unmap()
+				s.Ports = append(s.Ports, port)
+			}
+		}
+	}
+	if h.NetworkMode == swarmnet.DriverHost {
+		r.passes(len(s.Ports) > 0, field, "publishing ports on the network host")
+		s.Ports = nil
+	}
+}
