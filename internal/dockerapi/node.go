@@ -2,11 +2,14 @@ package dockerapi
 
 import (
 	"net/http"
+	"strconv"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -19,6 +22,39 @@ type nodeAPI struct {
 
 func nodeRoutes() []route {
 	return []route{
+		{"GET /containers/json", onNode((*call).listContainers)},
+		{"POST /containers/create", onNode((*call).createContainer)},
+		{"POST /containers/prune", onNode((*call).pruneContainers)},
+		{"GET /containers/{ref}/json", onContainer((*call).inspectContainer)},
+		{"GET /containers/{ref}/logs", onContainer((*call).containerLogs)},
+		{"GET /containers/{ref}/stats", onContainer((*call).containerStats)},
+		{"GET /containers/{ref}/top", onContainer((*call).containerTop)},
+		{"POST /containers/{ref}/start", onContainer((*call).startContainer)},
+		{"POST /containers/{ref}/stop", onContainer((*call).stopContainer)},
+		{"POST /containers/{ref}/restart", onContainer((*call).restartContainer)},
+		{"POST /containers/{ref}/kill", onContainer((*call).killContainer)},
+		{"POST /containers/{ref}/rename", onContainer((*call).renameContainer)},
+		{"POST /containers/{ref}/wait", onNode((*call).waitContainer)},
+		{"POST /containers/{ref}/attach", onContainer((*call).attachContainer)},
+		{"POST /containers/{ref}/resize", onContainer((*call).resizeContainer)},
+		{"POST /containers/{ref}/exec", onContainer((*call).createExec)},
+		{"DELETE /containers/{ref}", onContainer((*call).removeContainer)},
+		{"POST /exec/{ref}/start", onNode((*call).startExec)},
+		{"POST /exec/{ref}/resize", onNode((*call).resizeExec)},
+		{"GET /exec/{ref}/json", onNode((*call).inspectExec)},
+		{"POST /networks/{ref}/connect", onNode((*call).connectContainer)},
+		{"POST /networks/{ref}/disconnect", onNode((*call).disconnectContainer)},
+		{"GET /images/json", onNode((*call).listImages)},
+		{"GET /images/{ref...}", onNode((*call).inspectImage)},
+		{"POST /images/create", onNode((*call).pullImage)},
+		{"POST /images/load", onNode((*call).loadImages)},
+		{"POST /images/prune", onNode((*call).pruneImages)},
+		{"DELETE /images/{ref...}", onNode((*call).removeImage)},
+		{"GET /volumes", onNode((*call).listVolumes)},
+		{"GET /volumes/{ref}", onNode((*call).inspectVolume)},
+		{"POST /volumes/create", onNode((*call).createVolume)},
+		{"POST /volumes/prune", onNode((*call).pruneVolumes)},
+		{"DELETE /volumes/{ref}", onNode((*call).removeVolume)},
 		{"GET /distribution/{ref...}", onNode((*call).inspectDistribution)},
 		{"POST /auth", onNode((*call).checkLogin)},
 	}
@@ -32,6 +68,19 @@ func onNode(serve func(*call, nodeAPI) error) func(*call) error {
 		}
 		return serve(c, nodeAPI{pb.NewLocalClient(conn), pb.NewImagesClient(conn)})
 	}
+}
+
+func onContainer(serve func(*call, nodeAPI, box) error) func(*call) error {
+	return onNode(func(c *call, api nodeAPI) error {
+		b, err := c.findBox(api, c.ref())
+		if err != nil {
+			return err
+		}
+		if err = serve(c, api, b); ops.IsNotFound(err) { // it was removed meanwhile
+			return noContainer(c.ref())
+		}
+		return conflict(err)
+	})
 }
 
 // conflict gives Docker's status to a refusal for the state of an object.
@@ -48,4 +97,31 @@ func accepted(stream grpc.ClientStream) error {
 		return err
 	}
 	return stream.RecvMsg(nil)
+}
+
+// forPrune reads the filters of a prune. It returns the time of the key until, and a test of the labels.
+func (f filters) forPrune() (until time.Time, match func(labels map[string]string) bool, err error) {
+	if len(f["until"]) > 1 {
+		return until, nil, invalid("more than one until filter specified")
+	}
+	for _, text := range f["until"] {
+		if until, err = parse.Moment("filter until", text, time.Now()); err != nil || until.IsZero() {
+			return until, nil, invalid("invalid filter 'until': %q is no time", text)
+		}
+	}
+	return until, func(labels map[string]string) bool {
+		return f.labels("label", labels) && (len(f["label!"]) == 0 || !f.labels("label!", labels))
+	}, nil
+}
+
+// truth returns the value of a filter that is true or false, or else a default.
+func (f filters) truth(key string, otherwise bool) (bool, error) {
+	if len(f[key]) == 0 {
+		return otherwise, nil
+	}
+	on, err := strconv.ParseBool(f[key][0])
+	if err != nil || len(f[key]) > 1 {
+		return false, invalid("invalid filter '%s': true or false is wanted", key)
+	}
+	return on, nil
 }

@@ -1,0 +1,91 @@
+package dockerapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (c *call) attachContainer(api nodeAPI, b box) error {
+	ctx, cancel := context.WithCancel(c.ctx)
+	defer cancel()
+	t := talk{output: c.outputOf(b), cancel: cancel, stdin: c.flag("stdin") && b.Spec.Task.Stdin}
+	// A client that attaches before the start owns the standard input. Another one only leaves at its end.
+	t.leaveAtEOF = b.State == swarmnet.SandboxRunning
+	keys, err := detachKeys(c.query("detachKeys"))
+	var logs pb.Local_LogsClient
+	if err == nil && (c.flag("logs") || !c.flag("stream")) {
+		logs, err = c.openLogs(api, &pb.LogsRequest{Task: string(b.ID)})
+	}
+	if err == nil && c.flag("stream") {
+		t.stream, err = openTalk(ctx, api.Attach, &pb.ExecStart{Ref: string(b.ID), Interactive: t.stdin, Await: true})
+	}
+	if err != nil {
+		return err
+	}
+	conn, in, err := c.hijack(t.contentType(c.minor))
+	if err != nil {
+		return err
+	}
+	defer hangUp(conn)
+	defer context.AfterFunc(c.ctx, func() { conn.Close() })()
+	if t.w = conn; c.flag("logs") && t.copyLogs(logs, false, false) != nil || t.stream == nil {
+		return nil
+	}
+	t.run(ctx, in, keys)
+	return nil
+}
+
+// resizeContainer attaches for a moment, because the daemon then sets the size.
+func (c *call) resizeContainer(api nodeAPI, b box) error {
+	size, err := c.windowSize()
+	if err = cmp.Or(err, b.mustRun()); err != nil {
+		return err
+	}
+	if _, err := openTalk(c.ctx, api.Attach, &pb.ExecStart{Ref: string(b.ID), Size: size}); err != nil {
+		return err
+	}
+	return c.reply(http.StatusOK, nil)
+}
+
+func (c *call) windowSize() (*pb.WindowSize, error) {
+	rows, err := strconv.ParseUint(c.query("h"), 10, 16)
+	columns, err2 := strconv.ParseUint(c.query("w"), 10, 16)
+	if err != nil || err2 != nil {
+		return nil, invalid("h and w must be numbers from 0 to 65535")
+	}
+	return &pb.WindowSize{Rows: uint32(rows), Columns: uint32(columns)}, nil
+}
+
+// hijack answers, and takes the connection over. in has all that the client sends after its request.
+func (c *call) hijack(contentType string) (conn net.Conn, in io.Reader, err error) {
+	conn, buffered, err := http.NewResponseController(c.ResponseWriter).Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+	c.begun = true
+	head := "200 OK"
+	if c.req.Header.Get("Upgrade") != "" {
+		head = "101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp"
+	}
+	_, _ = fmt.Fprintf(conn, "HTTP/1.1 %s\r\nContent-Type: %s\r\n\r\n", head, contentType) // later writes fail, too
+	return conn, io.MultiReader(io.LimitReader(buffered, int64(buffered.Reader.Buffered())), conn), nil
+}
+
+// hangUp ends the output, and gives the client time to close first. A close with unread input would reset the
+// connection, and the client could lose the last output.
+func hangUp(conn net.Conn) {
+	if half, ok := conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+		_, _ = io.Copy(io.Discard, conn)
+	}
+	conn.Close()
+}

@@ -1,0 +1,59 @@
+package dockerapi
+
+import (
+	"net/http"
+
+	"github.com/moby/moby/api/types/network"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+func (c *call) connectContainer(api nodeAPI) error {
+	var req network.ConnectRequest
+	if _, err := c.decode(&req); err != nil {
+		return err
+	}
+	att, err := dockerspec.AttachmentFromDocker(c.ref(), req.EndpointConfig)
+	if err != nil {
+		return err
+	}
+	b, err := c.findBox(api, req.Container)
+	if err != nil {
+		return err
+	}
+	_, err = api.ConnectNetwork(c.ctx, &pb.ConnectNetworkRequest{
+		Sandbox: string(b.ID), Attachment: wire.NetworkAttachmentToProto(att),
+	})
+	return c.connected(err)
+}
+
+func (c *call) disconnectContainer(api nodeAPI) error {
+	var req network.DisconnectRequest
+	if _, err := c.decode(&req); err != nil {
+		return err
+	}
+	b, err := c.findBox(api, req.Container)
+	if err != nil {
+		return err
+	}
+	_, err = api.DisconnectNetwork(c.ctx, &pb.DisconnectNetworkRequest{
+		Sandbox: string(b.ID), Network: c.ref(), Force: req.Force,
+	})
+	return c.connected(err)
+}
+
+// connected answers a change of a container's networks. Docker has 403 for one that their state forbids.
+func (c *call) connected(err error) error {
+	switch status.Code(err) {
+	case codes.OK:
+		return c.reply(http.StatusOK, nil)
+	case codes.AlreadyExists, codes.FailedPrecondition:
+		return fail(http.StatusForbidden, "%s", ops.Message(err))
+	}
+	return err
+}

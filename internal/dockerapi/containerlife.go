@@ -1,0 +1,206 @@
+package dockerapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (c *call) startContainer(api nodeAPI, b box) error {
+	_, err := api.StartSandbox(c.ctx, b.ref())
+	if status.Code(err) == codes.FailedPrecondition && b.Spec.AutoRemove && !b.active() {
+		// The client waits for the removal.
+		_, _ = api.RemoveSandbox(context.WithoutCancel(c.ctx), &pb.RemoveSandboxRequest{Ref: string(b.ID)})
+	}
+	if err != nil {
+		return startFailure(b, err)
+	}
+	return c.changed(!b.active())
+}
+
+// startFailure adds the words from which the docker CLI takes its exit status, 127 or 126.
+func startFailure(b box, err error) error {
+	switch text := ops.Message(err); {
+	case status.Code(err) != codes.FailedPrecondition || b.Service != "":
+		return err
+	case strings.Contains(text, executor.ErrNotFound.Error()):
+		return invalid("%s (executable file not found)", text)
+	case strings.Contains(text, executor.ErrNotExecutable.Error()):
+		return invalid("%s", text)
+	default:
+		return fail(http.StatusInternalServerError, "%s", text)
+	}
+}
+
+func (c *call) changed(changed bool) error {
+	if !changed {
+		return c.reply(http.StatusNotModified, nil)
+	}
+	return c.reply(http.StatusNoContent, nil)
+}
+
+func (c *call) signal() (string, error) {
+	name, err := parse.Signal("signal", c.query("signal"))
+	if err != nil {
+		return "", invalid("invalid signal: %s", c.query("signal"))
+	}
+	return name, nil
+}
+
+func (c *call) stopRequest(b box) (req *pb.StopSandboxRequest, err error) {
+	req = &pb.StopSandboxRequest{Ref: string(b.ID)}
+	if text := c.query("t"); text != "" {
+		seconds, err := strconv.Atoi(text)
+		if err != nil {
+			return nil, invalid("t: %q is not a number of seconds", text)
+		}
+		req.Grace = durationpb.New(dockerspec.StopTimeout(seconds))
+	}
+	req.Signal, err = c.signal()
+	return req, err
+}
+
+func (c *call) stopContainer(api nodeAPI, b box) error {
+	req, err := c.stopRequest(b)
+	if err != nil {
+		return err
+	}
+	if _, err := api.StopSandbox(c.ctx, req); err != nil && !ops.IsNotFound(err) { // AutoRemove may be faster
+		return err
+	}
+	return c.changed(b.active())
+}
+
+func (c *call) restartContainer(api nodeAPI, b box) error {
+	req, err := c.stopRequest(b)
+	if err != nil {
+		return err
+	}
+	if _, err := api.RestartSandbox(c.ctx, req); err != nil {
+		return startFailure(b, err)
+	}
+	return c.changed(true)
+}
+
+// killContainer sends a signal. After SIGKILL it waits for the end.
+func (c *call) killContainer(api nodeAPI, b box) error {
+	name, err := c.signal()
+	if err = cmp.Or(err, b.mustRun()); err != nil {
+		return err
+	}
+	name = cmp.Or(name, "SIGKILL")
+	_, err = api.SignalSandbox(c.ctx, &pb.SignalSandboxRequest{Ref: string(b.ID), Signal: name})
+	if err == nil && name == "SIGKILL" && b.Service == "" {
+		_, err = api.WaitSandbox(c.ctx, b.ref())
+	}
+	if err != nil && !ops.IsNotFound(err) {
+		return err
+	}
+	return c.changed(true)
+}
+
+// waitContainer sends its headers when it cannot miss the end any more. Clients start the container only then.
+func (c *call) waitContainer(api nodeAPI) error {
+	until := container.WaitCondition(cmp.Or(c.query("condition"), string(container.WaitConditionNotRunning)))
+	if !slices.Contains([]container.WaitCondition{"not-running", "next-exit", "removed"}, until) {
+		return invalid("invalid condition: %q: there are not-running, next-exit and removed", until)
+	}
+	events, err := api.Events(c.ctx, &pb.EventsRequest{})
+	if err == nil {
+		err = accepted(events)
+	}
+	if err != nil {
+		return err
+	}
+	b, err := c.findBox(api, c.ref())
+	if err != nil {
+		return err
+	}
+	w := c.stream("application/json")
+	code := b.Status.ExitCode
+	switch {
+	case until == container.WaitConditionNotRunning && !b.active():
+	case b.Service != "":
+		code, err = c.awaitTask(api, b, until)
+	default:
+		code, err = awaitEvent(events, b, until)
+	}
+	out := container.WaitResponse{StatusCode: int64(code)}
+	if err != nil {
+		out = container.WaitResponse{StatusCode: -1, Error: &container.WaitExitError{Message: ops.Message(err)}}
+	}
+	return json.NewEncoder(w).Encode(out)
+}
+
+// killed is the exit status of a container that was removed while it ran.
+const killed = 137
+
+// awaitEvent returns the exit status from the events, which still have it when the container is gone.
+func awaitEvent(events pb.Local_EventsClient, b box, until container.WaitCondition) (code int, _ error) {
+	if code = b.Status.ExitCode; b.active() {
+		code = killed
+	}
+	for {
+		e, err := events.Recv()
+		if err != nil {
+			return code, err
+		}
+		if e.GetId() != string(b.ID) {
+			continue
+		}
+		switch e.GetAction() {
+		case "start":
+			code = killed
+		case "die":
+			_, err := fmt.Sscanf(e.GetDetail(), "exit status %d", &code)
+			if err != nil || until != container.WaitConditionRemoved {
+				return code, err
+			}
+		case "remove":
+			return code, nil
+		}
+	}
+}
+
+// awaitTask asks again and again, because the node has no events for tasks.
+func (c *call) awaitTask(api nodeAPI, b box, until container.WaitCondition) (int, error) {
+	for b.State != swarmnet.SandboxExited || until == container.WaitConditionRemoved {
+		select {
+		case <-c.ctx.Done():
+		case <-time.After(200 * time.Millisecond):
+		}
+		m, err := api.GetSandbox(c.ctx, b.ref())
+		if ops.IsNotFound(err) {
+			break
+		}
+		if err == nil {
+			b, err = boxFrom(m)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	if b.State != swarmnet.SandboxExited {
+		return 0, errors.New("the task has left this node: `docker service ps` shows how it ended")
+	}
+	return b.Status.ExitCode, nil
+}

@@ -1,0 +1,108 @@
+package dockerapi
+
+import (
+	"cmp"
+	"io"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// output writes the chosen streams of a process. Those of a terminal have no frames.
+type output struct {
+	w                   io.Writer
+	tty, stdout, stderr bool
+}
+
+func (o output) contentType(minor int) string {
+	if o.tty || minor < 42 {
+		return rawStream
+	}
+	return framedStream
+}
+
+func (o output) write(stderr bool, data []byte) error {
+	kind, wanted := frameStdout, o.stdout
+	if stderr {
+		kind, wanted = frameStderr, o.stderr
+	}
+	if !wanted || len(data) == 0 {
+		return nil
+	}
+	if !o.tty {
+		data = frame(kind, data)
+	}
+	_, err := o.w.Write(data)
+	return err
+}
+
+func (c *call) outputOf(b box) output {
+	return output{tty: b.Spec.Task.TTY, stdout: c.flag("stdout"), stderr: c.flag("stderr")}
+}
+
+func (c *call) containerLogs(api nodeAPI, b box) error {
+	out := c.outputOf(b)
+	if !out.stdout && !out.stderr {
+		return invalid("Bad parameters: you must choose at least one stream")
+	}
+	since, err := c.moment("since")
+	until, err2 := c.moment("until")
+	if err = cmp.Or(err, err2); err != nil {
+		return err
+	}
+	req := &pb.LogsRequest{Task: string(b.ID), Follow: c.flag("follow")}
+	// For Docker, all but a number of lines means all lines.
+	if n, err := strconv.ParseUint(c.query("tail"), 10, 32); err == nil {
+		if req.Tail = uint32(n); n == 0 && since.Before(time.Now()) {
+			since = time.Now()
+		}
+	}
+	if !since.IsZero() {
+		req.Since = timestamppb.New(since)
+	}
+	if !until.IsZero() {
+		req.Until = timestamppb.New(until)
+	}
+	logs, err := c.openLogs(api, req)
+	if err != nil {
+		return err
+	}
+	out.w = c.stream(out.contentType(c.minor))
+	return out.copyLogs(logs, c.flag("timestamps"), c.flag("details"))
+}
+
+func (c *call) openLogs(api nodeAPI, req *pb.LogsRequest) (pb.Local_LogsClient, error) {
+	logs, err := api.Logs(c.ctx, req)
+	if err == nil {
+		err = accepted(logs)
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return logs, err
+}
+
+func (o output) copyLogs(logs pb.Local_LogsClient, times, details bool) error {
+	for {
+		m, err := logs.Recv()
+		if err == io.EOF || ops.IsNotFound(err) { // a reboot leaves no log
+			return nil
+		} else if err != nil {
+			return err
+		}
+		var line []byte
+		if times {
+			line = m.GetAt().AsTime().AppendFormat(nil, "2006-01-02T15:04:05.000000000Z ")
+		}
+		if details { // a container has none
+			line = append(line, ' ')
+		}
+		if err := o.write(m.GetStderr(), append(line, m.GetData()...)); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,185 @@
+package dockerapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// box is a sandbox, which Docker's clients see as a container.
+type box struct {
+	ops.Sandbox
+	serviceID string
+}
+
+func boxFrom(m *pb.Sandbox) (box, error) {
+	s, err := ops.SandboxFrom(m)
+	return box{s, m.GetServiceId()}, err
+}
+
+func (b box) ref() *pb.ObjectRef { return &pb.ObjectRef{Ref: string(b.ID)} }
+
+// active reports whether it runs, or will run again by itself.
+func (b box) active() bool {
+	return b.State == swarmnet.SandboxRunning || b.State == swarmnet.SandboxRestarting
+}
+
+func (b box) mustRun() error {
+	if b.State != swarmnet.SandboxRunning {
+		return fail(http.StatusConflict, "container %s is not running", b.ID)
+	}
+	return nil
+}
+
+func noContainer(ref string) error { return fail(http.StatusNotFound, "No such container: %s", ref) }
+
+// boxes returns all containers, the newest first.
+func (c *call) boxes(api nodeAPI) ([]box, error) {
+	r, err := api.ListSandboxes(c.ctx, &pb.ListSandboxesRequest{All: true})
+	out := make([]box, len(r.GetSandboxes()))
+	for i, m := range r.GetSandboxes() {
+		if out[i], err = boxFrom(m); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(out, func(a, b box) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
+	return out, err
+}
+
+// findBox returns a container by its name or the beginning of its id. The daemon also takes the beginning of a task's
+// name, but then `docker inspect SERVICE` would show a task.
+func (c *call) findBox(api nodeAPI, ref string) (box, error) {
+	name := strings.TrimPrefix(ref, "/")
+	m, err := api.GetSandbox(c.ctx, &pb.ObjectRef{Ref: name})
+	switch {
+	case name == "" || ops.IsNotFound(err):
+		return box{}, noContainer(ref)
+	case err == nil && (m.GetSpec().GetName() == name || strings.HasPrefix(m.GetId(), name)):
+		return boxFrom(m)
+	}
+	all, err := c.boxes(api)
+	switch all = slices.DeleteFunc(all, func(b box) bool { return !strings.HasPrefix(string(b.ID), name) }); {
+	case err != nil:
+		return box{}, err
+	case len(all) == 0:
+		return box{}, noContainer(ref)
+	case len(all) > 1:
+		return box{}, invalid("multiple IDs found with provided prefix: %s", ref)
+	}
+	return all[0], nil
+}
+
+func (c *call) createContainer(api nodeAPI) error {
+	var req dockerspec.ContainerRequest
+	warnings, err := c.decode(&req)
+	if err = cmp.Or(err, c.checkPlatform()); err != nil {
+		return err
+	}
+	if req.Config == nil || req.Image == "" {
+		return invalid("a container needs an Image")
+	}
+	all, err := c.images(api)
+	if err != nil {
+		return err
+	}
+	im, name, err := all.find(req.Image)
+	if err != nil {
+		return err
+	}
+	req.Image = name
+	spec, notes, err := dockerspec.SandboxFromDocker(req, im.config())
+	if err != nil {
+		return err
+	}
+	spec.Name = strings.TrimPrefix(c.query("name"), "/")
+	m, err := api.CreateSandbox(c.ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec)})
+	if ops.IsNotFound(err) { // clients take 404 for a missing image, and pull it
+		return invalid("%s", ops.Message(err))
+	} else if err != nil {
+		return c.nameTaken(api, spec.Name, err)
+	}
+	for _, n := range notes {
+		warnings = append(warnings, n.Field+": "+n.Text)
+	}
+	return c.reply(http.StatusCreated, container.CreateResponse{ID: m.GetId(), Warnings: append([]string{}, warnings...)})
+}
+
+// nameTaken gives Docker's words to the refusal of a name.
+func (c *call) nameTaken(api nodeAPI, name string, err error) error {
+	if status.Code(err) == codes.AlreadyExists {
+		if other, _ := c.findBox(api, name); other.Spec.Name == name && name != "" {
+			return fail(http.StatusConflict, "Conflict. The container name %q is already in use by container %q: "+
+				"remove or rename that one", "/"+name, other.ID)
+		}
+	}
+	return err
+}
+
+func (c *call) renameContainer(api nodeAPI, b box) error {
+	name := strings.TrimPrefix(c.query("name"), "/")
+	if _, err := api.RenameSandbox(c.ctx, &pb.RenameSandboxRequest{Ref: string(b.ID), Name: name}); err != nil {
+		return c.nameTaken(api, name, err)
+	}
+	return c.reply(http.StatusNoContent, nil)
+}
+
+func (c *call) removeContainer(api nodeAPI, b box) error {
+	if c.flag("link") {
+		return invalid("swarmnet has no links")
+	}
+	_, err := api.RemoveSandbox(c.ctx, &pb.RemoveSandboxRequest{Ref: string(b.ID), Force: c.flag("force")})
+	if status.Code(err) == codes.FailedPrecondition && b.active() && b.Service == "" && b.Adoption == nil {
+		return fail(http.StatusConflict, "cannot remove container %q: container is running: stop it, or force it",
+			"/"+b.Spec.Name)
+	} else if err != nil {
+		return err
+	}
+	return c.reply(http.StatusNoContent, nil)
+}
+
+func (c *call) pruneContainers(api nodeAPI) error {
+	f, err := c.filters("label", "label!", "until")
+	if err != nil {
+		return err
+	}
+	until, match, err := f.forPrune()
+	if err != nil {
+		return err
+	}
+	all, err := c.boxes(api)
+	if err != nil {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(b box) bool {
+		return b.Service != "" || b.active() || !until.IsZero() && !b.Meta.CreatedAt.Before(until)
+	})
+	view, err := c.viewOf(api, all...)
+	if err != nil {
+		return err
+	}
+	var report container.PruneReport
+	for _, b := range all {
+		if config, _ := view.settings(b); !match(config.Labels) {
+			continue
+		}
+		switch _, err := api.RemoveSandbox(c.ctx, &pb.RemoveSandboxRequest{Ref: string(b.ID)}); status.Code(err) {
+		case codes.OK:
+			report.ContainersDeleted = append(report.ContainersDeleted, string(b.ID))
+		case codes.NotFound, codes.FailedPrecondition: // another client has removed or started it
+		default:
+			return err
+		}
+	}
+	return c.reply(http.StatusOK, report)
+}

@@ -1,0 +1,187 @@
+package dockerapi
+
+import (
+	"cmp"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/storage"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// boxView has the objects that the descriptions of containers refer to.
+type boxView struct {
+	node     string
+	images   imageSet
+	networks map[swarmnet.NetworkID]swarmnet.Network
+	volumes  map[string]string // their directories
+}
+
+// viewOf reads what some containers refer to. They are also shown while containerd or the managers are away.
+func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
+	v := boxView{networks: map[swarmnet.NetworkID]swarmnet.Network{}, volumes: map[string]string{}}
+	var tasks, images, volumes bool
+	for _, b := range all {
+		t := b.Spec.Task
+		tasks, images, volumes = tasks || b.Service != "", images || t.Container != nil, volumes || len(t.Mounts) > 0
+		for _, e := range b.Endpoints {
+			if _, known := v.networks[e.Network]; !known {
+				v.networks[e.Network], _ = c.ops.NetworkByID(c.ctx, e.Network)
+			}
+		}
+	}
+	if images {
+		v.images, _ = c.images(api)
+	}
+	if volumes {
+		list, _ := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+		for _, m := range list.GetVolumes() {
+			v.volumes[m.GetName()] = m.GetPath()
+		}
+	}
+	if !tasks {
+		return v, nil
+	}
+	info, err := api.Info(c.ctx, &pb.InfoRequest{})
+	v.node = info.GetNodeId()
+	return v, err
+}
+
+func (v boxView) image(b box) nodeImage {
+	im, _, _ := v.images.find(b.Spec.Task.Image())
+	return im
+}
+
+func (v boxView) networkName(id swarmnet.NetworkID) string {
+	return cmp.Or(v.networks[id].Spec.Name, string(id))
+}
+
+func (v boxView) settings(b box) (*container.Config, *container.HostConfig) {
+	c, h := dockerspec.SandboxToDocker(b.Spec, v.image(b).config())
+	h.NetworkMode = container.NetworkMode(v.networkName(swarmnet.NetworkID(h.NetworkMode)))
+	if b.Spec.Mode == swarmnet.ModeNetworks || b.Spec.Mode == swarmnet.ModeNone {
+		c.Hostname = cmp.Or(c.Hostname, swarmnet.ShortID(b.ID))
+	}
+	if b.Service != "" {
+		h.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyDisabled} // the managers replace it
+		for key, text := range map[string]string{
+			"node.id": v.node, "service.id": b.serviceID, "service.name": b.Service,
+			"task": "", "task.id": string(b.ID), "task.name": b.Spec.Name,
+		} {
+			c.Labels["com.docker.swarm."+key] = text
+		}
+	}
+	return c, h
+}
+
+func (v boxView) endpoints(b box) map[string]*network.EndpointSettings {
+	out := map[string]*network.EndpointSettings{}
+	if name := b.Spec.Mode.String(); len(b.Endpoints) == 0 && (name == "host" || name == "none") {
+		out[name] = &network.EndpointSettings{NetworkID: string(swarmnet.PredefinedNetworkID(name))}
+	}
+	for _, e := range b.Endpoints {
+		var asked swarmnet.NetworkAttachment
+		for _, a := range b.Spec.Networks {
+			if a.Network == e.Network {
+				asked = a
+			}
+		}
+		out[v.networkName(e.Network)] = dockerspec.EndpointToDocker(e, asked, v.networks[e.Network])
+	}
+	return out
+}
+
+func (v boxView) mounts(b box) []container.MountPoint {
+	out := []container.MountPoint{}
+	for _, m := range b.Spec.Task.Mounts {
+		p := container.MountPoint{Type: mount.Type(m.Type.String()), Destination: m.Target, RW: !m.ReadOnly}
+		switch m.Type {
+		case swarmnet.MountVolume:
+			p.Name, p.Source, p.Driver = m.Source, v.volumes[m.Source], "local"
+		case swarmnet.MountBind:
+			p.Source, p.Propagation = m.Source, cmp.Or(mount.Propagation(m.Propagation), mount.PropagationRPrivate)
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// ports has the published ports of a running container, and its other exposed ones without a binding.
+func (b box) ports(c *container.Config) network.PortMap {
+	out := dockerspec.PortsToDocker(ops.BoundPorts(b.Sandbox.Sandbox))
+	for p := range c.ExposedPorts {
+		if out[p] == nil && b.State == swarmnet.SandboxRunning && b.Spec.Mode == swarmnet.ModeNetworks {
+			out[p] = nil
+		}
+	}
+	return out
+}
+
+func (b box) state() *container.State {
+	s := &container.State{
+		Status: container.ContainerState(b.State.String()), Running: b.active(),
+		Restarting: b.State == swarmnet.SandboxRestarting, ExitCode: b.Status.ExitCode,
+		OOMKilled: strings.Contains(b.Status.Err, "out of memory"),
+		StartedAt: b.Started.UTC().Format(time.RFC3339Nano), FinishedAt: b.Finished.UTC().Format(time.RFC3339Nano),
+	}
+	if b.State == swarmnet.SandboxRunning {
+		s.Pid = b.Status.PID
+	}
+	if b.Status.State == swarmnet.TaskRejected {
+		s.Error = b.Status.Err
+	}
+	if b.Status.Health != swarmnet.HealthNone {
+		s.Health = &container.Health{
+			Status: container.HealthStatus(b.Status.Health.String()), Log: []*container.HealthcheckResult{},
+		}
+	}
+	return s
+}
+
+func (c *call) inspectContainer(api nodeAPI, b box) error {
+	v, err := c.viewOf(api, b)
+	if err != nil {
+		return err
+	}
+	// Docker shows the endpoint on the network bridge at the top, too. Its present types lack these fields.
+	type settings struct {
+		container.NetworkSettings
+		IPAddress, Gateway, GlobalIPv6Address, IPv6Gateway netip.Addr
+		IPPrefixLen, GlobalIPv6PrefixLen                   int
+		EndpointID                                         string
+		MacAddress                                         network.HardwareAddr
+	}
+	config, host := v.settings(b)
+	var n settings
+	n.SandboxID, n.Ports, n.Networks = string(b.ID), b.ports(config), v.endpoints(b)
+	if e := n.Networks[swarmnet.DriverBridge]; e != nil {
+		n = settings{
+			n.NetworkSettings, e.IPAddress, e.Gateway, e.GlobalIPv6Address, e.IPv6Gateway, e.IPPrefixLen,
+			e.GlobalIPv6PrefixLen, e.EndpointID, e.MacAddress,
+		}
+	}
+	d := container.InspectResponse{
+		ID: string(b.ID), Name: "/" + b.Spec.Name, Created: b.Meta.CreatedAt.UTC().Format(time.RFC3339Nano),
+		Args: []string{}, State: b.state(), Image: v.image(b).GetDigest(), RestartCount: int(b.Restarts),
+		Platform: "linux", HostConfig: host, Config: config, Mounts: v.mounts(b), GraphDriver: noStorage(),
+	}
+	if command := slices.Concat(config.Entrypoint, config.Cmd); len(command) > 0 {
+		d.Path, d.Args = command[0], command[1:]
+	}
+	return c.reply(http.StatusOK, struct {
+		container.InspectResponse
+		NetworkSettings settings
+	}{d, n})
+}
+
+func noStorage() *storage.DriverData { return &storage.DriverData{Data: map[string]string{}} }

@@ -1,0 +1,162 @@
+package dockerapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/image"
+	"github.com/moby/moby/api/types/jsonstream"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// progress writes the messages of a pull or a load.
+type progress struct{ *json.Encoder }
+
+func (p progress) fail(err error) error {
+	text := ops.Message(err)
+	return p.Encode(map[string]any{"error": text, "errorDetail": jsonstream.Error{Message: text}})
+}
+
+func (c *call) pullImage(api nodeAPI) error {
+	name := c.query("fromImage")
+	if c.query("fromSrc") != "" {
+		return c.refuseRoute()
+	}
+	if version := c.query("tag"); version != "" { // it replaces the version in the name
+		if ref, err := swarmnet.ParseImage(name); err == nil {
+			name = ref.Repository()
+		}
+		if strings.Contains(version, ":") {
+			name += "@" + version
+		} else {
+			name += ":" + version
+		}
+	}
+	req, err := c.imageRequest(name, swarmnet.PullAlways)
+	if err = cmp.Or(err, c.checkPlatform()); err != nil {
+		return err
+	}
+	before, _ := c.images(api) // the pull tells if containerd is away
+	pull, err := api.PullImage(c.ctx, req)
+	if err != nil {
+		return err
+	}
+	m, err := pull.Recv()
+	if err != nil {
+		return registryFailure(err, http.StatusNotFound)
+	}
+	out := progress{json.NewEncoder(c.stream("application/json"))}
+	for m.GetImage() == nil {
+		_ = out.Encode(jsonstream.Message{ // Recv fails if the client has gone
+			ID: req.GetImage(), Status: "Downloading",
+			Progress: &jsonstream.Progress{Current: m.GetDone(), Total: m.GetTotal()},
+		})
+		if m, err = pull.Recv(); err != nil {
+			return out.fail(err)
+		}
+	}
+	result := "Status: Downloaded newer image for "
+	if old, _, _ := before.find(req.GetImage()); old.GetDigest() == m.GetImage().GetDigest() {
+		result = "Status: Image is up to date for "
+	}
+	_ = out.Encode(jsonstream.Message{Status: "Digest: " + m.GetImage().GetDigest()})
+	return out.Encode(jsonstream.Message{Status: result + req.GetImage()})
+}
+
+// loadImages takes a body of any size, because it holds only a small part of it.
+func (c *call) loadImages(api nodeAPI) error {
+	load, err := api.LoadImages(c.ctx)
+	if err != nil {
+		return err
+	}
+	for part, more := make([]byte, 256<<10), true; more; {
+		n, err := c.req.Body.Read(part)
+		if err != nil && err != io.EOF {
+			return invalid("cannot read the request: %v", err)
+		}
+		more = load.Send(&pb.LoadImagesRequest{Data: bytes.Clone(part[:n])}) == nil && err == nil
+	}
+	list, err := load.CloseAndRecv()
+	if err != nil {
+		return err
+	}
+	out := json.NewEncoder(c.stream("application/json"))
+	for _, im := range imageSetOf(list) {
+		if len(im.tags) == 0 {
+			err = out.Encode(jsonstream.Message{Stream: "Loaded image ID: " + im.GetDigest() + "\n"})
+		}
+		for _, name := range im.tags {
+			err = out.Encode(jsonstream.Message{Stream: "Loaded image: " + name + "\n"})
+		}
+	}
+	return err
+}
+
+func (c *call) removeImage(api nodeAPI) error {
+	before, err := c.images(api)
+	if err != nil {
+		return err
+	}
+	im, _, err := before.find(c.ref())
+	if err != nil {
+		return err
+	}
+	if beginsDigest(im.GetDigest(), c.ref()) && len(im.tags) > 1 && !c.flag("force") {
+		return fail(http.StatusConflict, "conflict: image %s has several names: remove each, or force it", c.ref())
+	}
+	if _, err := api.RemoveImage(c.ctx, &pb.RemoveImageRequest{Ref: c.ref(), Force: c.flag("force")}); err != nil {
+		return conflict(err)
+	}
+	after, _ := c.images(api)
+	return c.reply(http.StatusOK, im.removal(after))
+}
+
+// removal lists what of an image is no longer among the others.
+func (im nodeImage) removal(others imageSet) []image.DeleteResponse {
+	out := []image.DeleteResponse{}
+	left, _, gone := others.find(im.GetDigest())
+	for _, name := range im.tags {
+		if !slices.Contains(left.tags, name) {
+			out = append(out, image.DeleteResponse{Untagged: name})
+		}
+	}
+	if gone != nil {
+		out = append(out, image.DeleteResponse{Deleted: im.GetDigest()})
+	}
+	return out
+}
+
+func (c *call) pruneImages(api nodeAPI) error {
+	f, err := c.filters("dangling", "until")
+	if err != nil {
+		return err
+	}
+	until, _, err := f.forPrune()
+	dangling, err2 := f.truth("dangling", true)
+	if err = cmp.Or(err, err2); err != nil {
+		return err
+	}
+	req := &pb.PruneImagesRequest{All: !dangling}
+	if !until.IsZero() {
+		req.Until = timestamppb.New(until)
+	}
+	removed, err := api.PruneImages(c.ctx, req)
+	if err != nil {
+		return err
+	}
+	after, _ := c.images(api)
+	var report image.PruneReport
+	for _, im := range imageSetOf(removed) {
+		report.ImagesDeleted = append(report.ImagesDeleted, im.removal(after)...)
+	}
+	return c.reply(http.StatusOK, report)
+}

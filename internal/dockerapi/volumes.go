@@ -1,0 +1,136 @@
+package dockerapi
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"regexp"
+
+	"github.com/moby/moby/api/types/volume"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/dockerview"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// anonymousLabel marks a volume whose name was not given.
+const anonymousLabel = "com.docker.volume.anonymous"
+
+func volumeTo(m *pb.Volume) volume.Volume {
+	o := *cmp.Or(wire.VolumeOptionsFromProto(m.GetOptions()), &swarmnet.VolumeOptions{})
+	return volume.Volume{
+		Name: m.GetName(), Driver: "local", Scope: "local", Mountpoint: m.GetPath(), Labels: o.Labels,
+		Options: dockerview.DriverOptions(o),
+	}
+}
+
+func (c *call) listVolumes(api nodeAPI) error {
+	f, err := c.filters("dangling", "driver", "label", "name")
+	if err != nil {
+		return err
+	}
+	dangling, err := f.truth("dangling", false)
+	if err != nil {
+		return err
+	}
+	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+	if err != nil {
+		return err
+	}
+	out := volume.ListResponse{Volumes: []volume.Volume{}}
+	for _, m := range list.GetVolumes() {
+		v := volumeTo(m)
+		named := f.any("name", func(pattern string) bool { ok, _ := regexp.MatchString(pattern, v.Name); return ok })
+		if named && f.is("driver", v.Driver) && f.labels("label", v.Labels) &&
+			(len(f["dangling"]) == 0 || dangling == (len(m.GetUsers()) == 0)) {
+			out.Volumes = append(out.Volumes, v)
+		}
+	}
+	return c.reply(http.StatusOK, out)
+}
+
+func noVolume(name string) error { return fail(http.StatusNotFound, "get %s: no such volume", name) }
+
+func (c *call) replyVolume(api nodeAPI, status int, name string) error {
+	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+	for _, m := range list.GetVolumes() {
+		if m.GetName() == name {
+			return c.reply(status, volumeTo(m))
+		}
+	}
+	return cmp.Or(err, noVolume(name))
+}
+
+func (c *call) inspectVolume(api nodeAPI) error { return c.replyVolume(api, http.StatusOK, c.ref()) }
+
+func (c *call) createVolume(api nodeAPI) error {
+	req := volume.CreateRequest{}
+	if _, err := c.decode(&req); err != nil {
+		return err
+	}
+	if req.ClusterVolumeSpec != nil {
+		return invalid("ClusterVolumeSpec: swarmnet has no cluster volumes: the driver local mounts NFS and CIFS")
+	}
+	labels := map[string]string{}
+	if maps.Copy(labels, req.Labels); req.Name == "" {
+		req.Name, labels[anonymousLabel] = swarmnet.NewID(), ""
+	}
+	o, err := dockerspec.VolumeFromDocker(req.Driver, req.DriverOpts, labels)
+	if err != nil {
+		return err
+	}
+	_, err = api.CreateVolume(c.ctx, &pb.CreateVolumeRequest{Name: req.Name, Options: wire.VolumeOptionsToProto(o)})
+	if err != nil {
+		return err
+	}
+	return c.replyVolume(api, http.StatusCreated, req.Name)
+}
+
+func (c *call) removeVolume(api nodeAPI) error {
+	switch _, err := api.RemoveVolume(c.ctx, &pb.ObjectRef{Ref: c.ref()}); {
+	case err == nil, ops.IsNotFound(err) && c.flag("force"):
+		return c.reply(http.StatusNoContent, nil)
+	case ops.IsNotFound(err):
+		return noVolume(c.ref())
+	default:
+		return conflict(err)
+	}
+}
+
+// pruneVolumes removes unused volumes. From API 1.42 on, those with a name need the filter all.
+func (c *call) pruneVolumes(api nodeAPI) error {
+	f, err := c.filters("all", "label", "label!")
+	if err != nil {
+		return err
+	}
+	_, match, _ := f.forPrune()
+	all, err := f.truth("all", c.minor < 42)
+	if err != nil {
+		return err
+	}
+	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+	if err != nil {
+		return err
+	}
+	report := volume.PruneReport{VolumesDeleted: []string{}}
+	for _, m := range list.GetVolumes() {
+		o := m.GetOptions()
+		_, anonymous := o.GetLabels()[anonymousLabel]
+		if len(m.GetUsers()) > 0 || o.GetDevice() != "" || !all && !anonymous || !match(o.GetLabels()) {
+			continue
+		}
+		switch _, err := api.RemoveVolume(c.ctx, &pb.ObjectRef{Ref: m.GetName()}); status.Code(err) {
+		case codes.OK:
+			report.VolumesDeleted = append(report.VolumesDeleted, m.GetName())
+		case codes.NotFound, codes.FailedPrecondition: // another client has removed or mounted it
+		default:
+			return err
+		}
+	}
+	return c.reply(http.StatusOK, report)
+}
