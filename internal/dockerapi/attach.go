@@ -23,7 +23,7 @@ func (c *call) attachContainer(api nodeAPI, b box) error {
 	keys, err := detachKeys(c.query("detachKeys"))
 	var logs pb.Local_LogsClient
 	if err == nil && (c.flag("logs") || !c.flag("stream")) {
-		logs, err = c.openLogs(api, &pb.LogsRequest{Task: string(b.ID)})
+		logs, err = accepted(api.Logs(c.ctx, &pb.LogsRequest{Task: string(b.ID)}))
 	}
 	if err == nil && c.flag("stream") {
 		t.stream, err = openTalk(ctx, api.Attach, &pb.ExecStart{Ref: string(b.ID), Interactive: t.stdin, Await: true})

@@ -124,10 +124,7 @@ func (c *call) waitContainer(api nodeAPI) error {
 	if !slices.Contains([]container.WaitCondition{"not-running", "next-exit", "removed"}, until) {
 		return invalid("invalid condition: %q: there are not-running, next-exit and removed", until)
 	}
-	events, err := api.Events(c.ctx, &pb.EventsRequest{})
-	if err == nil {
-		err = accepted(events)
-	}
+	events, err := accepted(api.Events(c.ctx, &pb.EventsRequest{}))
 	if err != nil {
 		return err
 	}

@@ -3,8 +3,6 @@ package dockerapi
 import (
 	"cmp"
 	"io"
-	"strconv"
-	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -45,45 +43,22 @@ func (c *call) outputOf(b box) output {
 }
 
 func (c *call) containerLogs(api nodeAPI, b box) error {
-	out := c.outputOf(b)
-	if !out.stdout && !out.stderr {
-		return invalid("Bad parameters: you must choose at least one stream")
-	}
-	since, err := c.moment("since")
-	until, err2 := c.moment("until")
-	if err = cmp.Or(err, err2); err != nil {
+	var query pb.ServiceLogsRequest
+	until, err := c.moment("until")
+	if err = cmp.Or(err, c.logQuery(&query)); err != nil {
 		return err
 	}
-	req := &pb.LogsRequest{Task: string(b.ID), Follow: c.flag("follow")}
-	// For Docker, all but a number of lines means all lines.
-	if n, err := strconv.ParseUint(c.query("tail"), 10, 32); err == nil {
-		if req.Tail = uint32(n); n == 0 && since.Before(time.Now()) {
-			since = time.Now()
-		}
-	}
-	if !since.IsZero() {
-		req.Since = timestamppb.New(since)
-	}
+	req := &pb.LogsRequest{Task: string(b.ID), Follow: query.GetFollow(), Tail: query.GetTail(), Since: query.GetSince()}
 	if !until.IsZero() {
 		req.Until = timestamppb.New(until)
 	}
-	logs, err := c.openLogs(api, req)
+	logs, err := accepted(api.Logs(c.ctx, req))
 	if err != nil {
 		return err
 	}
+	out := c.outputOf(b)
 	out.w = c.stream(out.contentType(c.minor))
 	return out.copyLogs(logs, c.flag("timestamps"), c.flag("details"))
-}
-
-func (c *call) openLogs(api nodeAPI, req *pb.LogsRequest) (pb.Local_LogsClient, error) {
-	logs, err := api.Logs(c.ctx, req)
-	if err == nil {
-		err = accepted(logs)
-	}
-	if err == io.EOF {
-		err = nil
-	}
-	return logs, err
 }
 
 func (o output) copyLogs(logs pb.Local_LogsClient, times, details bool) error {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"google.golang.org/grpc/codes"
@@ -153,7 +154,7 @@ func (c *call) pruneContainers(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	until, match, err := f.forPrune()
+	until, err := f.until(time.Now())
 	if err != nil {
 		return err
 	}
@@ -162,7 +163,7 @@ func (c *call) pruneContainers(api nodeAPI) error {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(b box) bool {
-		return b.Service != "" || b.active() || !until.IsZero() && !b.Meta.CreatedAt.Before(until)
+		return b.Service != "" || b.active() || !b.Meta.CreatedAt.Before(until)
 	})
 	view, err := c.viewOf(api, all...)
 	if err != nil {
@@ -170,7 +171,7 @@ func (c *call) pruneContainers(api nodeAPI) error {
 	}
 	var report container.PruneReport
 	for _, b := range all {
-		if config, _ := view.settings(b); !match(config.Labels) {
+		if config, _ := view.settings(b); !f.prunable(config.Labels) {
 			continue
 		}
 		switch _, err := api.RemoveSandbox(c.ctx, &pb.RemoveSandboxRequest{Ref: string(b.ID)}); status.Code(err) {

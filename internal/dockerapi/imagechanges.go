@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/jsonstream"
@@ -140,13 +141,13 @@ func (c *call) pruneImages(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	until, _, err := f.forPrune()
+	until, err := f.until(time.Now())
 	dangling, err2 := f.truth("dangling", true)
 	if err = cmp.Or(err, err2); err != nil {
 		return err
 	}
 	req := &pb.PruneImagesRequest{All: !dangling}
-	if !until.IsZero() {
+	if len(f["until"]) > 0 {
 		req.Until = timestamppb.New(until)
 	}
 	removed, err := api.PruneImages(c.ctx, req)

@@ -103,7 +103,7 @@ func (c *call) listImages(api nodeAPI) error {
 		f["reference"] = append(f["reference"], name)
 	}
 	all, err := c.images(api)
-	until, _, err2 := f.forPrune()
+	until, err2 := f.until(time.Now())
 	dangling, err3 := f.truth("dangling", false)
 	if err = cmp.Or(err, err2, err3); err != nil {
 		return err
@@ -120,7 +120,7 @@ func (c *call) listImages(api nodeAPI) error {
 	for _, im := range all {
 		at, labels := im.GetCreated().AsTime(), im.GetConfig().GetLabels()
 		tags, digests := f.references(im.tags), f.references(im.digests)
-		if len(tags)+len(digests) > 0 && f.labels("label", labels) && (until.IsZero() || at.Before(until)) &&
+		if len(tags)+len(digests) > 0 && f.labels("label", labels) && (len(f["until"]) == 0 || at.Before(until)) &&
 			(len(f["dangling"]) == 0 || dangling == (len(im.tags) == 0)) &&
 			f.any("before", func(ref string) bool { return at.Before(created[ref]) }) &&
 			f.any("since", func(ref string) bool { return at.After(created[ref]) }) {

@@ -3,13 +3,10 @@ package dockerapi
 import (
 	"net/http"
 	"strconv"
-	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -91,27 +88,9 @@ func conflict(err error) error {
 	return err
 }
 
-// accepted waits until the daemon has accepted a stream, or has ended it. io.EOF means that it has no messages.
-func accepted(stream grpc.ClientStream) error {
-	if header, err := stream.Header(); header != nil || err != nil {
-		return err
-	}
-	return stream.RecvMsg(nil)
-}
-
-// forPrune reads the filters of a prune. It returns the time of the key until, and a test of the labels.
-func (f filters) forPrune() (until time.Time, match func(labels map[string]string) bool, err error) {
-	if len(f["until"]) > 1 {
-		return until, nil, invalid("more than one until filter specified")
-	}
-	for _, text := range f["until"] {
-		if until, err = parse.Moment("filter until", text, time.Now()); err != nil || until.IsZero() {
-			return until, nil, invalid("invalid filter 'until': %q is no time", text)
-		}
-	}
-	return until, func(labels map[string]string) bool {
-		return f.labels("label", labels) && (len(f["label!"]) == 0 || !f.labels("label!", labels))
-	}, nil
+// prunable reports whether labels pass the keys label and label!.
+func (f filters) prunable(labels map[string]string) bool {
+	return f.labels("label", labels) && (len(f["label!"]) == 0 || !f.labels("label!", labels))
 }
 
 // truth returns the value of a filter that is true or false, or else a default.

@@ -30,7 +30,8 @@ func openTalk(ctx context.Context, open func(context.Context, ...grpc.CallOption
 		return nil, err
 	}
 	_ = stream.Send(&pb.ExecRequest{Message: &pb.ExecRequest_Start{Start: start}}) // accepted has the reason
-	return stream, accepted(stream)
+	_, err = accepted[pb.ExecResponse](stream, nil)
+	return stream, err
 }
 
 // run copies in both directions until the stream ends. On a terminal, the keys detach the client.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
-	"regexp"
 
 	"github.com/moby/moby/api/types/volume"
 	"google.golang.org/grpc/codes"
@@ -45,7 +44,7 @@ func (c *call) listVolumes(api nodeAPI) error {
 	out := volume.ListResponse{Volumes: []volume.Volume{}}
 	for _, m := range list.GetVolumes() {
 		v := volumeTo(m)
-		named := f.any("name", func(pattern string) bool { ok, _ := regexp.MatchString(pattern, v.Name); return ok })
+		named := f.any("name", func(pattern string) bool { return matches(pattern, v.Name) })
 		if named && f.is("driver", v.Driver) && f.labels("label", v.Labels) &&
 			(len(f["dangling"]) == 0 || dangling == (len(m.GetUsers()) == 0)) {
 			out.Volumes = append(out.Volumes, v)
@@ -108,7 +107,6 @@ func (c *call) pruneVolumes(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	_, match, _ := f.forPrune()
 	all, err := f.truth("all", c.minor < 42)
 	if err != nil {
 		return err
@@ -121,7 +119,7 @@ func (c *call) pruneVolumes(api nodeAPI) error {
 	for _, m := range list.GetVolumes() {
 		o := m.GetOptions()
 		_, anonymous := o.GetLabels()[anonymousLabel]
-		if len(m.GetUsers()) > 0 || o.GetDevice() != "" || !all && !anonymous || !match(o.GetLabels()) {
+		if len(m.GetUsers()) > 0 || o.GetDevice() != "" || !all && !anonymous || !f.prunable(o.GetLabels()) {
 			continue
 		}
 		switch _, err := api.RemoveVolume(c.ctx, &pb.ObjectRef{Ref: m.GetName()}); status.Code(err) {

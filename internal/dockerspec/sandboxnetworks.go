@@ -29,6 +29,9 @@ func (r *reader) attachments(s *swarmnet.SandboxSpec, d ContainerRequest) {
 		names = append([]string{first}, slices.Delete(names, i, i+1)...)
 	case len(names) == 0 || first == swarmnet.DriverHost || first == swarmnet.DriverNone:
 		names = append([]string{first}, names...)
+	default:
+		r.passes(first != "default" && first != swarmnet.DriverBridge, "HostConfig.NetworkMode",
+			"a name that is not among the endpoints")
 	}
 	for i, name := range names {
 		e := value(endpoints[name])
@@ -103,7 +106,9 @@ func (r *reader) published(s *swarmnet.SandboxSpec, c container.Config, h contai
 				r.refuse(field, "%s cannot be published at %q: TCP or UDP, and PORT[-PORT] are wanted", p, b.HostPort)
 			}
 			for _, port := range ports {
-				port.HostIP = b.HostIP.Unmap()
+				if ip := b.HostIP.Unmap(); ip != netip.IPv4Unspecified() { // the zero value stands for that
+					port.HostIP = ip
+				}
 				s.Ports = append(s.Ports, port)
 			}
 		}
