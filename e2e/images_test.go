@@ -187,7 +187,7 @@ func (p page) containerCommands() {
 func (p page) containerTerminals() {
 	p.types("n1", "run -dit --name term "+inWhoami+" sh")
 	for _, line := range []string{"run --rm -it " + inWhoami + " sh", "exec -it term sh", "attach term"} {
-		p.typesOnTerminal(line)
+		p.typesOnTerminal("swarmnet " + line)
 	}
 	p.types("n1", "rm -f term")
 }
@@ -219,7 +219,7 @@ func (p page) typesOnTerminal(line string) {
 	resize(31)
 	go func() {
 		code, _ := p.Exec(p.t.Context(), lab.Command{
-			Node: "n1", Argv: strings.Fields("swarmnet " + line), Stdin: tty, Stdout: tty, Stderr: tty, Signals: signals,
+			Node: "n1", Argv: strings.Fields(line), Stdin: tty, Stdout: tty, Stderr: tty, Signals: signals,
 		})
 		ended <- code
 	}()

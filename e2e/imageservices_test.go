@@ -20,43 +20,72 @@ func (c cluster) seesOutside(url string, tasks int) {
 	}
 }
 
+// dialect has the words in which the command lines of swarmnet and docker differ.
+type dialect struct {
+	program string
+	image   string // it stands last among the flags
+	check   string // flags for a health check at port 80
+	brief   string // flags with which `service create` does not watch the new tasks
+}
+
 // TestContainersOfDockersPage runs the commands of Docker's page on networking with images, on two nodes.
 func TestContainersOfDockersPage(t *testing.T) {
 	needContainers(t)
+	dockersPage(t, dialect{"swarmnet ", inWhoami, "--health-http 80", "--verify 0s"})
+}
+
+// TestContainersOfDockersPageByDocker types the same commands for the docker CLI.
+func TestContainersOfDockersPageByDocker(t *testing.T) {
+	needContainers(t, "docker")
+	const check = "--health-cmd 'wget -qO- http://127.0.0.1' --health-interval 1s"
+	dockersPage(t, dialect{dockerAPI + "docker ", whoamiImage, check, "--update-monitor 1ms"})
+}
+
+func dockersPage(t *testing.T, d dialect) {
 	t.Parallel()
 	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1}), t}}
-	p.types("n1", "network create -d overlay my-overlay-net")
+	types := func(node, line string, pieces ...string) string {
+		t.Helper()
+		out := p.bash(node, d.program+line, pieces...)
+		if t.Failed() {
+			t.FailNow()
+		}
+		return out
+	}
+	types("n1", "network create -d overlay my-overlay-net")
 	p.types("n1", "service create -d --name early --pull never --restart-delay 200ms "+inWhoami)
-	p.printsSoon("no containerd", "service", "ps", "--no-trunc", "early")
+	p.awaitOutput("n1", d.program+"service ps --no-trunc early", "no containerd")
 	p.withWhoami("n1", "n2")
 	p.awaitContainerd("n1", "n2")
-	p.printsSoon("1/1", "service", "ls")
+	p.awaitOutput("n1", d.program+"service ls", "1/1")
 
-	const create = "service create " + inWhoami + " --network my-overlay-net --health-http 80 --name "
-	p.types("n1", create+"overlay_nginx --replicas 2 --publish published=8080,target=80")
-	p.types("n1", create+"direct --mode global --publish published=8081,target=80,mode=host")
+	create := "service create " + d.brief + " --network my-overlay-net " + d.check + " --name "
+	types("n1", create+"overlay_nginx --replicas 2 --publish published=8080,target=80 "+d.image)
+	types("n1", create+"direct --mode global --publish published=8081,target=80,mode=host "+d.image)
 	for _, n := range []string{"n1", "n2"} {
 		p.seesOutside(port(n, 8080), 2)
 		p.seesOutside(port(n, 8081), 1)
 	}
-	p.types("n2", "exec $(swarmnet ps -q -f name=direct) wget -qO- http://overlay_nginx", "overlay_nginx.")
+	types("n2", "exec $("+d.program+"ps -q -f name=direct) wget -qO- http://overlay_nginx", "overlay_nginx.")
 
-	p.types("n1", "service create --name slow --verify 0s -p 8082:80 "+inWhoami+" sh -c 'sleep 3; exec swarmnet whoami'")
+	types("n1", "service create --name slow "+d.brief+" -p 8082:80 "+d.image+" sh -c 'sleep 3; exec swarmnet whoami'")
 	tally(t, p.askAll(1, port("n1", 8082))) // it was not called running before it listened
 
-	p.types("n1", "network create -d overlay --attachable shared")
-	p.types("n2", "run -d --name db1 --net shared --net-alias db -p 5000:80 "+inWhoami)
+	types("n1", "network create -d overlay --attachable shared")
+	types("n2", "run -d --name db1 --net shared --net-alias db -p 5000:80 "+d.image)
 	p.seesOutside(port("n2", 5000), 1)
-	p.printsSoon("db1", strings.Fields("run --rm --network shared "+inWhoami+" wget -qO- http://db")...)
-	p.types("n2", "run --rm --network container:db1 "+inWhoami+" wget -qO- http://127.0.0.1", "db1")
-	p.types("n1", "run -d --network host "+inWhoami+" swarmnet whoami --port 5001")
+	p.awaitOutput("n1", d.program+"run --rm --network shared "+d.image+" wget -qO- http://db", "db1")
+	types("n2", "run --rm --network container:db1 "+d.image+" wget -qO- http://127.0.0.1", "db1")
+	types("n1", "run -d --network host "+d.image+" swarmnet whoami --port 5001")
 	p.seesOutside(port("n1", 5001), 1)
-	p.sandboxPrints("--network none "+inWhoami, "ip route", "")
+	if routes := types("n1", "run --rm --network none "+d.image+" ip route"); routes != "" {
+		t.Errorf("a container without a network has routes: %s", routes)
+	}
 	p.nameserver(lab.Outside, "far.example=198.51.100.7")
-	p.types("n1", "run --rm --dns 192.0.2.254 "+inWhoami+" nslookup -type=a far.example", "198.51.100.7")
+	types("n1", "run --rm --dns 192.0.2.254 "+d.image+" nslookup -type=a far.example", "198.51.100.7")
 
-	p.types("n2", "rm -f db1")
-	p.types("n1", "service rm slow early direct overlay_nginx")
+	types("n2", "rm -f db1")
+	types("n1", "service rm slow early direct overlay_nginx")
 	p.awaitContainers("n2", 0)
 }
 
