@@ -57,6 +57,9 @@ func showTask(t swarmnet.Task, s swarmnet.Service) swarm.Task {
 			Err: t.Status.Err,
 		},
 	}
+	if t.Status.State == swarmnet.TaskPending && d.Status.Err == "" { // `docker service ps` shows only Err
+		d.Status.Err = t.Status.Message
+	}
 	if t.Status.State >= swarmnet.TaskStarting {
 		d.Status.ContainerStatus = &swarm.ContainerStatus{
 			ContainerID: string(t.ID), PID: t.Status.PID, ExitCode: t.Status.ExitCode,
