@@ -119,7 +119,7 @@ e2e-slow: build $(CNI)/stamp $(OLD) $(NODEJS)
 	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(SLOW)) ./e2e $(REPORT)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
-ENGINES := busybox-static containerd docker-registry openssl runc
+ENGINES := busybox-static containerd curl docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp
 	.ci/install $(ENGINES) postgresql redis-server redis-tools
@@ -128,7 +128,7 @@ e2e-containers: build $(CNI)/stamp
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
 e2e-databases: build $(RELEASE)
-	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools
+	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker
 	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
