@@ -138,9 +138,14 @@ func knock(ctx context.Context, path string) error {
 		return &swarmnet.FieldError{Field: "host", Text: fmt.Sprintf("unix://%s: an absolute path is wanted, as in %s", path, DefaultHost)}
 	}
 	conn, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "unix", path)
+	if err == nil { // a daemon speaks first; between two daemons, the socket's keeper hangs up
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(250 * time.Millisecond))
+		_, err = conn.Read(make([]byte, 1))
+	}
 	switch {
-	case err == nil:
-		return conn.Close()
+	case err == nil, conn != nil && errors.Is(err, os.ErrDeadlineExceeded):
+		return nil
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("may not use the daemon at %s: run as root, or as a member of its --socket-group", path)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
@@ -40,6 +41,9 @@ func Shutdown(ctx context.Context, cfg Config) (ShutdownResult, error) {
 	}
 	if err := askToDrain(ctx, cfg.SocketPath); err != nil {
 		r.NotDrained = status.Convert(err).Message()
+		if status.Code(err) == codes.Unavailable {
+			_ = cfg.removeKeeper() // the end of the host removes the rest
+		}
 	}
 	for ctx.Err() == nil { // a start may have been under way
 		if n, err := agent.StopWorkloads(ctx, cfg.RunDir); n == 0 || err != nil || r.NotDrained != "" {
@@ -72,6 +76,7 @@ func (s hostServer) Shutdown(ctx context.Context, _ *pb.ShutdownRequest) (*pb.Sh
 		return nil, err
 	}
 	s.d.log.Info("this host shuts down: stopping its tasks and sandboxes")
+	s.d.sockets.final.Store(true)
 	a.Shutdown(context.WithoutCancel(ctx)) // a client that gives up must not cut the draining short
 	return &pb.ShutdownResponse{}, nil
 }

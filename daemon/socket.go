@@ -7,36 +7,76 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/swarmnet/swarmnet/internal/keeper"
 )
 
-// listenLocal opens the unix socket of the local API, which only root may use. It replaces the socket of a dead daemon,
-// but not of a running one.
-func listenLocal(path string) (net.Listener, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+// These are the names of the local API's socket and of the keeper's directory in the run directory.
+const (
+	socketName = "swarmnet.sock"
+	keeperName = "socket-keeper"
+)
+
+// keeperConfig describes all sockets that a daemon may have.
+func (c Config) keeperConfig() keeper.Config {
+	inRunDir := func(name string) string { return filepath.Join(absolute(c.RunDir), name) }
+	return keeper.Config{
+		Dir: inRunDir(keeperName), Main: socketName, Witness: inRunDir(dataLink), Logger: c.Logger,
+		Paths: map[string]string{
+			socketName:       absolute(c.SocketPath),
+			dockerSocketName: inRunDir(dockerSocketName), dockerROSocketName: inRunDir(dockerROSocketName),
+		},
+	}
+}
+
+// localSockets are the daemon's unix sockets.
+type localSockets struct {
+	*keeper.Sockets
+	cfg   keeper.Config
+	final atomic.Bool // the host shuts down, so no daemon follows
+}
+
+func (s *localSockets) close() {
+	if s.Close(); s.final.Load() {
+		_ = keeper.Remove(s.cfg) // the end of the host removes the rest
+	}
+}
+
+// listenLocal opens the unix sockets, which only root may use. It takes over those of a daemon that has ended, but not
+// of a running one.
+func (c Config) listenLocal() (*localSockets, error) {
+	if len(c.SocketPath) > keeper.MaxPath {
+		return nil, fmt.Errorf("cannot listen on %s: a socket's path has at most %d bytes: give another with --socket",
+			c.SocketPath, keeper.MaxPath)
+	}
+	if err := os.MkdirAll(filepath.Dir(c.SocketPath), 0o755); err != nil {
 		return nil, fmt.Errorf("cannot make the run directory: %w", err)
 	}
-	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
-		c.Close()
-		return nil, fmt.Errorf("a daemon already answers on %s: stop it first, or give this one another --run-dir", path)
+	cfg, wanted := c.keeperConfig(), []string{socketName}
+	if c.DockerAPI != dockerOff {
+		wanted = append(wanted, dockerSocketName, dockerROSocketName)
 	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
+	if slices.ContainsFunc(wanted[1:], func(name string) bool { return cfg.Paths[name] == cfg.Paths[socketName] }) {
+		return nil, fmt.Errorf("--socket %s is a socket of Docker's API: choose another", c.SocketPath)
 	}
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s: %w", path, err)
+	s, err := keeper.Open(cfg, wanted...)
+	if used, ok := errors.AsType[keeper.InUseError](err); ok && string(used) != cfg.Paths[socketName] {
+		err = fmt.Errorf("%w: give this one another --run-dir, or --docker-api off", err)
+	} else if ok {
+		err = fmt.Errorf("%w: stop it first, or give this one another --run-dir", err)
 	}
-	if err := os.Chmod(path, 0o600); err != nil {
-		l.Close()
-		return nil, err
-	}
-	return l, nil
+	return &localSockets{Sockets: s, cfg: cfg}, err
 }
+
+// removeKeeper ends the keeper of a daemon that has ended.
+func (c Config) removeKeeper() error { return keeper.Remove(c.keeperConfig()) }
 
 // serve runs a gRPC server on l until ctx ends. Then it gives the current calls a moment to finish.
 func serve(ctx context.Context, s *grpc.Server, l net.Listener) error {

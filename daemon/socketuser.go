@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"os/user"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/credentials"
@@ -19,14 +21,15 @@ import (
 // localCreds add the client's user to each connection of the local socket. They send and receive nothing.
 type localCreds struct {
 	credentials.TransportCredentials
+	d *daemon
 }
 
-func newLocalCreds() localCreds { return localCreds{insecure.NewCredentials()} }
+func (d *daemon) localCreds() localCreds { return localCreds{insecure.NewCredentials(), d} }
 
 func (c localCreds) Clone() credentials.TransportCredentials { return c }
 
-func (localCreds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	from, err := userOf(conn)
+func (c localCreds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	from, err := c.d.userOf(conn)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot identify the user of a connection: %w", err)
 	}
@@ -37,7 +40,8 @@ func (localCreds) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 const noLogin = "4294967295"
 
 // userOf describes the user at the other end of a unix socket. After sudo or su, it also names the user that logged in.
-func userOf(conn net.Conn) (string, error) {
+// It adds the task or sandbox in which the client runs.
+func (d *daemon) userOf(conn net.Conn) (string, error) {
 	socket, ok := conn.(*net.UnixConn)
 	if !ok {
 		return "", errors.New("it is not a unix socket")
@@ -59,7 +63,32 @@ func userOf(conn net.Conn) (string, error) {
 	if id := string(login); err == nil && id != uid && id != noLogin {
 		text += " login=" + withUserName(id)
 	}
-	return text, nil
+	return text + d.workloadOf(int(cred.Pid)), nil
+}
+
+// workloadOf names the task or sandbox of a process. Its clients connect as soon as a daemon has started, so it gives
+// the agent a moment.
+func (d *daemon) workloadOf(pid int) string {
+	own, _ := os.Readlink("/proc/self/ns/pid")
+	if its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid)); err != nil || its == own {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	a, err := d.awaitAgent(ctx)
+	if err != nil {
+		return ""
+	}
+	switch t, ok := a.TaskOf(pid); {
+	case !ok:
+		return ""
+	case t.ServiceName == "":
+		return " task=" + string(t.ID)
+	case t.Standalone():
+		return " sandbox=" + t.Name()
+	default:
+		return " task=" + t.Name()
+	}
 }
 
 func withUserName(uid string) string {

@@ -108,10 +108,22 @@ func (n *nodeInit) stopDaemon(sig syscall.Signal) error {
 	}
 	select {
 	case <-d.gone:
-		return nil
+		return awaitNoAnswer()
 	case <-time.After(startTimeout):
 		return fmt.Errorf("the daemon of %s does not end on %v: `lab stop --kill` ends it", n.Name, sig)
 	}
+}
+
+// awaitNoAnswer waits until the keeper has removed the socket of a killed daemon. Until then it seems to answer.
+func awaitNoAnswer() error {
+	for giveUp := time.Now().Add(startTimeout); time.Now().Before(giveUp); time.Sleep(5 * time.Millisecond) {
+		conn, err := net.Dial("unix", daemonSocket)
+		if err != nil {
+			return nil
+		}
+		conn.Close()
+	}
+	return fmt.Errorf("the daemon has ended, but %s still answers", daemonSocket)
 }
 
 // lastLine returns the last line of a log, for an error message.

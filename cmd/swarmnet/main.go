@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/cli"
 	"github.com/swarmnet/swarmnet/engine/cniplugin"
+	"github.com/swarmnet/swarmnet/internal/keeper"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
@@ -21,14 +22,17 @@ func main() {
 	os.Exit(run(context.Background(), os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
-// run runs the binary in one of its roles: the shim that holds the process of a task, wireguard-go, a process of the
-// lab, or a command of the user.
+// run runs the binary in one of its roles: the shim that holds the process of a task, wireguard-go, the keeper of the
+// daemon's sockets, a process of the lab, or a command of the user.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if len(args) > 1 && args[1] == "shim" {
 		return process.ShimMain(args[2:])
 	}
 	if len(args) > 1 && args[1] == wireguard.Command {
 		return wireguard.Main(args[2:], stderr)
+	}
+	if len(args) > 1 && args[1] == keeper.Arg {
+		return keeper.Main(args[2:], stderr)
 	}
 	if code, ours := lab.Main(args[1:]); ours {
 		return code
