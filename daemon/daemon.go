@@ -60,10 +60,12 @@ func Run(ctx context.Context, cfg Config) error {
 	if auditLog != nil {
 		defer auditLog.Close()
 	}
-	l, err := listenLocal(cfg.SocketPath)
+	sockets, err := cfg.listenLocal()
 	if err != nil {
 		return err
 	}
+	defer sockets.close()
+	l := sockets.Listener(socketName)
 	if err := cfg.shareSocket(group); err != nil {
 		l.Close()
 		return err
@@ -77,7 +79,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	d := &daemon{cfg: cfg, contacts: contacts, balancing: balancing, features: kernelFeatures(cfg.Logger), log: cfg.Logger, started: time.Now(), changed: make(chan struct{}, 1), agentSet: make(chan struct{})}
-	d.audit = auditLog
+	d.audit, d.sockets = auditLog, sockets
 	d.containers = cfg.newContainerd()
 	_ = firstLook(ctx, d.containers) // the agent notices if it starts later
 	defer d.containers.Close()
@@ -143,6 +145,7 @@ type daemon struct {
 	log        *slog.Logger
 	started    time.Time
 	audit      *audit.Log // may be nil
+	sockets    *localSockets
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex
@@ -247,7 +250,7 @@ func (d *daemon) runMembers(ctx context.Context) error {
 
 // localServer returns the server of the local socket.
 func (d *daemon) localServer() *grpc.Server {
-	return d.apiServer(rpcauth.Guard{Rules: rpcauth.API(), Audit: d.audit.Calls()}, grpc.Creds(newLocalCreds()))
+	return d.apiServer(rpcauth.Guard{Rules: rpcauth.API(), Audit: d.audit.Calls()}, grpc.Creds(d.localCreds()))
 }
 
 // apiServer returns a server of this node's own API and, on a manager, of the cluster's. identify finds the callers.

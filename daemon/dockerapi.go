@@ -49,14 +49,9 @@ func (d *daemon) listenDockerAPI(group int) (doors []dockerDoor, err error) {
 		return doors, nil
 	}
 	for _, name := range []string{dockerSocketName, dockerROSocketName} {
-		path := filepath.Join(d.cfg.RunDir, name)
-		l, err := listenLocal(path)
-		if err != nil {
-			return doors, err
-		}
-		doors = append(doors, dockerDoor{l, name == dockerROSocketName})
+		doors = append(doors, dockerDoor{d.sockets.Listener(name), name == dockerROSocketName})
 		if group != noGroup {
-			if err := giveToGroup(path, group, 0o660); err != nil {
+			if err := giveToGroup(filepath.Join(d.cfg.RunDir, name), group, 0o660); err != nil {
 				return doors, err
 			}
 		}
@@ -105,7 +100,7 @@ func (d *daemon) serveDockerAPI(ctx context.Context, doors []dockerDoor) error {
 func (d *daemon) callerOf(conn net.Conn, readOnly bool) (ca.Peer, error) {
 	secure, ok := conn.(*tls.Conn)
 	if !ok {
-		from, err := userOf(conn)
+		from, err := d.userOf(conn)
 		return ca.Peer{Subject: ca.Subject{Kind: ca.KindAdmin}, Local: true, ReadOnly: readOnly, From: from}, err
 	}
 	m := d.current()
