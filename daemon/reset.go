@@ -83,6 +83,9 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 		}
 		defer unlock()
 	}
+	if err := cfg.removeKeeper(); err != nil {
+		return r, err
+	}
 	containers := cfg.newContainerd()
 	defer containers.Close()
 	away := firstLook(ctx, containers)
