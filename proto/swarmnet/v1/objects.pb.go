@@ -5156,7 +5156,10 @@ type Mount struct {
 	// Relative path in the volume that is mounted in place of the whole.
 	Subpath string `protobuf:"bytes,9,opt,name=subpath,proto3" json:"subpath,omitempty"`
 	// Settings with which a node creates the volume if it lacks it.
-	Volume        *VolumeOptions `protobuf:"bytes,10,opt,name=volume,proto3" json:"volume,omitempty"`
+	Volume *VolumeOptions `protobuf:"bytes,10,opt,name=volume,proto3" json:"volume,omitempty"`
+	// "full" or "read-only": the task gets that socket of Docker's API on its node in place of the source. For a
+	// service, the managers set it by the label swarmnet.docker-socket.
+	DockerApi     string `protobuf:"bytes,11,opt,name=docker_api,json=dockerApi,proto3" json:"docker_api,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5259,6 +5262,13 @@ func (x *Mount) GetVolume() *VolumeOptions {
 		return x.Volume
 	}
 	return nil
+}
+
+func (x *Mount) GetDockerApi() string {
+	if x != nil {
+		return x.DockerApi
+	}
+	return ""
 }
 
 // Settings of a volume.
@@ -7952,7 +7962,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\acap_add\x18\x01 \x03(\tR\x06capAdd\x12\x19\n" +
 	"\bcap_drop\x18\x02 \x03(\tR\acapDrop\x12,\n" +
 	"\x11no_new_privileges\x18\x03 \x01(\bH\x00R\x0fnoNewPrivilegesB\x10\n" +
-	"\x0enew_privileges\"\xfd\x02\n" +
+	"\x0enew_privileges\"\xa2\x03\n" +
 	"\x05Mount\x12*\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x16.swarmnet.v1.MountTypeR\x04type\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
@@ -7964,7 +7974,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\ano_copy\x18\b \x01(\bB\x04\x90\xb5\x18\x04R\x06noCopy\x12\x1e\n" +
 	"\asubpath\x18\t \x01(\tB\x04\x90\xb5\x18\x04R\asubpath\x128\n" +
 	"\x06volume\x18\n" +
-	" \x01(\v2\x1a.swarmnet.v1.VolumeOptionsB\x04\x90\xb5\x18\x04R\x06volume\"\xd6\x01\n" +
+	" \x01(\v2\x1a.swarmnet.v1.VolumeOptionsB\x04\x90\xb5\x18\x04R\x06volume\x12#\n" +
+	"\n" +
+	"docker_api\x18\v \x01(\tB\x04\x90\xb5\x18\x04R\tdockerApi\"\xd6\x01\n" +
 	"\rVolumeOptions\x12>\n" +
 	"\x06labels\x18\x01 \x03(\v2&.swarmnet.v1.VolumeOptions.LabelsEntryR\x06labels\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
