@@ -18,7 +18,7 @@ import (
 // plain is ToDocker without the spec's DockerForm.
 func plain(s swarmnet.ServiceSpec) swarm.ServiceSpec {
 	d := swarm.ServiceSpec{
-		Annotations:  swarm.Annotations{Name: s.Name, Labels: labels(s.Labels)},
+		Annotations:  swarm.Annotations{Name: s.Name, Labels: ServiceLabels(s)},
 		TaskTemplate: taskTo(s.Task),
 		UpdateConfig: rolloutTo(s.Update), RollbackConfig: rolloutTo(s.Rollback),
 		EndpointSpec: &swarm.EndpointSpec{
