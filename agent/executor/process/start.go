@@ -52,6 +52,9 @@ func (e *Executor) launch(spec executor.Spec, clients int) (*holding, error) {
 	if err != nil {
 		return nil, err
 	}
+	if spec.Mounts, err = e.cfg.Policy.withDockerSockets(spec.Mounts); err != nil {
+		return nil, err
+	}
 	if err := removeCgroup(dir); err != nil { // of an earlier run
 		return nil, err
 	}
