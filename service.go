@@ -143,7 +143,8 @@ type ServiceSpec struct {
 	KeepAddresses bool
 	// MaxConcurrent is the number of tasks of a ReplicatedJob that run at the same time. 0 means all.
 	MaxConcurrent uint32 `json:",omitzero"`
-	// DrainDelay is the least time for which a task runs on after it has stopped getting new connections.
+	// DrainDelay is the least time for which a task runs on after it has stopped getting new connections. 0 means
+	// DefaultDrainDelay.
 	DrainDelay time.Duration `json:",omitzero"`
 	// DockerForm records how a client of Docker's API has written the spec. It has no effect on the service.
 	DockerForm string `json:"-"`

@@ -31,6 +31,10 @@ func (s ServiceSpec) Validate() error {
 		return errors.New("a service replaces its unhealthy tasks: only a sandbox's health check can be report-only")
 	case s.Replicas > MaxReplicas:
 		return fmt.Errorf("%d replicas are too many: at most %d are possible", s.Replicas, MaxReplicas)
+	case s.DrainDelay < 0 || s.DrainDelay > MaxDrainDelay:
+		return fmt.Errorf("a drain delay of %s is not possible: a time from 0s to 24h is wanted", s.DrainDelay)
+	case s.DrainDelay != 0 && !s.Mode.OwnsTasks():
+		return errors.New("the managers do not stop the sandboxes of an external service: it takes no drain delay")
 	case s.EndpointMode > EndpointDNSRR:
 		return fmt.Errorf("endpoint mode %s does not exist: vip and dnsrr do", s.EndpointMode)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
 )
 
 // Service returns the fields of `docker service inspect`.
@@ -62,6 +63,9 @@ func serviceSpec(s swarmnet.ServiceSpec) Object {
 		}
 	case swarmnet.GlobalJob:
 		mode["GlobalJob"] = true
+	}
+	if s.DrainDelay != 0 {
+		s.Labels = dockerspec.ServiceLabels(s)
 	}
 	return Object{
 		"Name": s.Name, "Labels": s.Labels, "Mode": mode, "TaskTemplate": taskTemplate(s.Task, s.Networks),

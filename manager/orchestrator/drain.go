@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -42,17 +43,21 @@ func (p *planner) balanced(t swarmnet.Task) bool {
 }
 
 // end advances a task by one step towards a desired state in which it is stopped. A task gets its stop signal only
-// after every node has removed it from its load balancers. A task that cannot be in any load balancer stops at once.
-func (p *planner) end(t swarmnet.Task, desired swarmnet.DesiredState) {
+// after every node has removed it from its load balancers, and after its drain delay. A task that cannot be in any load
+// balancer stops at once.
+func (s *service) end(t swarmnet.Task, desired swarmnet.DesiredState) {
+	p, delay := s.planner, s.drainDelay(t)
 	inBalancers := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && p.balanced(t)
 	cmd := state.SetDesired{Task: t.ID, Desired: desired}
 	switch {
-	case !inBalancers || t.Desired == swarmnet.DesireReady || t.Desired >= swarmnet.DesireShutdown:
+	case !inBalancers && delay == 0 || t.Desired == swarmnet.DesireReady || t.Desired >= swarmnet.DesireShutdown:
 	case t.Desired < swarmnet.DesireDraining:
 		p.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining})
 		if t, ok := p.d.View().Task(t.ID); ok && p.acknowledged() == math.MaxUint64 { // there is no node to wait for
-			p.end(t, desired)
+			s.end(t, desired)
 		}
+		return
+	case delay > 0 && !p.reached(t.BalancedAt.Add(delay)):
 		return
 	case t.Balanced <= p.acknowledged():
 	case p.reached(t.BalancedAt.Add(drainFor)):
@@ -61,6 +66,30 @@ func (p *planner) end(t swarmnet.Task, desired swarmnet.DesiredState) {
 		return
 	}
 	p.d.Do(cmd)
+}
+
+// drainDelay returns the time for which a draining task must go on serving proxies that use its address. There is none
+// for a service that is being removed, because no other task takes over.
+//
+// The default delay ends if no other task runs and the service needs one. The successor would wait for this task while
+// the service has no backend, which is a longer gap than without the delay.
+func (s *service) drainDelay(t swarmnet.Task) time.Duration {
+	switch {
+	case s.Removing || t.Status.State != swarmnet.TaskRunning || s.Spec.DrainDelay == swarmnet.NoDrainDelay:
+		return 0
+	case s.Spec.DrainDelay != 0 || s.d.View().Level() < swarmnet.DockerAPILevel: // below it, nobody could turn it off
+		return s.Spec.DrainDelay
+	}
+	delay := s.Spec.DefaultDrainDelay()
+	if delay == 0 || s.Spec.Mode.HasSlots() && s.Spec.Replicas == 0 {
+		return delay
+	}
+	for other := range s.d.View().TasksByService(s.ID) {
+		if other.ID != t.ID && other.Wanted() && other.Status.State == swarmnet.TaskRunning && !s.lost(other) {
+			return delay
+		}
+	}
+	return 0
 }
 
 // drainNote returns the note for a task that was stopped although some nodes may still send it connections.

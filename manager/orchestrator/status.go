@@ -2,6 +2,7 @@ package orchestrator
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -120,6 +121,7 @@ func (c *convergence) findTaskProblems(updating bool) {
 	}
 	current, failed, lost := map[place]swarmnet.Task{}, map[place]swarmnet.Task{}, map[place]swarmnet.Task{}
 	var order []place
+	drains, delay := map[place]bool{}, cmp.Or(c.Spec.DrainDelay, c.Spec.DefaultDrainDelay())
 	for _, t := range c.tasks { // within a place, the newest is last
 		p := at(t)
 		if c.down[t.Node] && t.Slot == 0 {
@@ -127,6 +129,9 @@ func (c *convergence) findTaskProblems(updating bool) {
 		}
 		if c.down[t.Node] && !t.Status.State.Terminal() {
 			lost[p] = t
+		}
+		if t.Desired == swarmnet.DesireDraining && t.Status.State == swarmnet.TaskRunning {
+			drains[p] = true
 		}
 		if updating && !c.updated(t) {
 			continue
@@ -154,6 +159,8 @@ func (c *convergence) findTaskProblems(updating bool) {
 		switch {
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
 			c.taskProblem(t, t.Status.Message, t.Status.Message != swarmnet.AwaitsAddresses)
+		case drains[p] && t.Desired == swarmnet.DesireReady && delay > swarmnet.NoDrainDelay:
+			c.taskProblem(t, fmt.Sprintf("the task before it drains (--drain-delay %s)", delay), false)
 		case hasFailed && !strings.HasPrefix(t.Status.Message, swarmnet.PullingMessage):
 			c.taskProblem(f, f.Status.Err, true)
 		default:

@@ -166,6 +166,14 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.Task.NodeLoss.Action, err = swarmnet.ParseNodeLossAction(vals[0])
 		case "fence-after":
 			spec.Task.NodeLoss.FenceAfter = period
+		case "drain-delay":
+			spec.DrainDelay = period
+		case "label":
+			spec.Labels = map[string]string{}
+			for _, label := range vals {
+				key, value, _ := strings.Cut(label, ":")
+				spec.Labels[key] = value
+			}
 		case "keep-addresses":
 			spec.KeepAddresses = vals[0] == "yes"
 		case "allow-from":

@@ -25,6 +25,8 @@ const (
 
 var withoutFlag = exceptions{
 	"Task.Secrets.Version":      "the managers choose it",
+	"Task.Mounts.DockerAPI":     "the managers set it by a label",
+	"DockerForm":                "Docker's API sets it",
 	"Task.Placement.Platforms":  byOps,
 	"Task.Templates":            byOps,
 	"Task.Stdin":                onlySandboxes,
@@ -40,6 +42,8 @@ var (
 )
 
 var notInServiceView = exceptions{
+	"DockerForm":                  "it has no effect",
+	"Task.Mounts.DockerAPI":       notInDocker,
 	"KeepAddresses":               notInDocker,
 	"Task.NodeLoss":               notInDocker,
 	"AllowFrom":                   notInDocker,
@@ -56,6 +60,7 @@ var notInServiceView = exceptions{
 var notInContainerView = exceptions{
 	"Task.Container.Pull":         notInDocker,
 	"Task.Health.ReportOnly":      "it is set for every sandbox",
+	"Task.Mounts.DockerAPI":       onlyServices,
 	"Task.ForceUpdate":            onlyServices,
 	"Task.Templates":              onlyServices,
 	"Task.Secrets":                onlyServices,

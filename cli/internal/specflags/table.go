@@ -70,6 +70,8 @@ func (d *draft) networkRows(l Lookups) []row {
 		{run: "network-alias", sandbox: plain(&in.Aliases), help: "additional name on the first network; repeatable"},
 		{service: "endpoint-mode", value: enum(&s.EndpointMode, swarmnet.ParseEndpointMode), group: external,
 			help: "vip (one virtual address) or dnsrr (the addresses of all tasks)"},
+		{service: "drain-delay", value: parsed(&s.DrainDelay, drainDelay),
+			help: "least time for which a task drains before its stop signal; auto (default): 20s behind Traefik"},
 		{service: "keep-addresses", value: plain(&s.KeepAddresses),
 			help: "give each task the addresses of the task before it in its slot"},
 		{run: "publish,p", service: "publish,p", value: ports(&s.Ports), sandbox: plain(&in.Publish),

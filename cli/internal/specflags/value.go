@@ -1,11 +1,13 @@
 package specflags
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 )
 
@@ -123,6 +125,18 @@ func duration(field *time.Duration) value {
 		}
 		return nil
 	})
+}
+
+// drainDelay parses a time, or auto for the default.
+func drainDelay(text string) (time.Duration, error) {
+	if text == "auto" {
+		return 0, nil
+	}
+	delay, err := time.ParseDuration(text)
+	if err != nil || delay < 0 {
+		return 0, errors.New("a time such as 20s or 0s, or auto, is wanted")
+	}
+	return max(delay, swarmnet.NoDrainDelay), nil
 }
 
 // grace is like duration, for a grace period: see parse.Grace.
