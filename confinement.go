@@ -121,6 +121,9 @@ type Mount struct {
 	Propagation  string `json:",omitzero"` // one of Propagations; empty: the first
 	CreateSource bool   `json:",omitzero"` // a missing source is created as a directory
 
+	// DockerAPI replaces the source of a bind of Docker's socket. See ServiceSpec.WithDockerSocket.
+	DockerAPI string `json:",omitzero"`
+
 	// These are only for MountVolume.
 	NoCopy  bool           `json:",omitzero"`  // an empty volume is not filled with the image's files
 	Subpath string         `json:",omitzero"`  // the part of the volume that is mounted

@@ -49,6 +49,9 @@ func (t *Task) fieldLevel() (level uint32) {
 		if isSet(v.CreateSource) {
 			level = max(level, 4)
 		}
+		if isSet(v.DockerAPI) {
+			level = max(level, 4)
+		}
 		if isSet(v.NoCopy) {
 			level = max(level, 4)
 		}

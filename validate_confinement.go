@@ -134,6 +134,10 @@ func (m Mount) Validate() error {
 		return fmt.Errorf("the %s mount on %s takes no options of a tmpfs", m.Type, m.Target)
 	case m.Type != MountBind && (m.Propagation != "" || m.CreateSource):
 		return fmt.Errorf("the %s mount on %s takes no options of a bind mount", m.Type, m.Target)
+	case m.DockerAPI != "" && !m.BindsDockerSocket():
+		return fmt.Errorf("the mount on %s is no bind of /var/run/docker.sock, so it cannot get Docker's API", m.Target)
+	case !slices.Contains([]string{"", DockerSocketFull, DockerSocketReadOnly}, m.DockerAPI):
+		return fmt.Errorf("socket %q of Docker's API does not exist: full and read-only do", m.DockerAPI)
 	case m.Type != MountVolume && (m.NoCopy || m.Subpath != "" || m.Volume != nil):
 		return fmt.Errorf("the %s mount on %s takes no options of a volume", m.Type, m.Target)
 	case m.Propagation != "" && !slices.Contains(Propagations(), m.Propagation):

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -64,6 +65,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 				a.notePolicy(cmd.Context(), m.GetSpec())
 			}
 			a.noteStartFirst(m.GetSpec())
+			a.noteDockerSocket(m.GetSpec(), "")
 			return a.wait(cmd.Context(), w, ops.Change{Service: m})
 		}}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
@@ -71,6 +73,14 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 	auth.add(cmd)
 	w.add(cmd)
 	return cmd
+}
+
+// noteDockerSocket says what the tasks get for a bind of Docker's socket, unless that is the same as before.
+func (a *app) noteDockerSocket(m *pb.ServiceSpec, before string) {
+	s, _ := wire.ServiceSpecFromProto(m) // a spec that this version cannot read gets no note
+	if note := dockerspec.SocketNote(s); note != "" && note != before {
+		fmt.Fprintln(a.stderr, "note:", printable(note))
+	}
 }
 
 func (a *app) serviceLsCmd() *cobra.Command {
@@ -228,8 +238,9 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		if err := f.ReadFiles(a.stderr); err != nil {
 			return usageError{err}
 		}
-		client := auth.client(a)
+		client, socketNote := auth.client(a), ""
 		m, err := client.ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
+			socketNote = dockerspec.SocketNote(*s)
 			had, image := len(s.Networks), s.Task.Image()
 			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
 				return usageError{err}
@@ -251,6 +262,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			a.notePolicy(cmd.Context(), m.GetSpec())
 		}
 		a.noteStartFirst(m.GetSpec())
+		a.noteDockerSocket(m.GetSpec(), socketNote)
 		return a.wait(cmd.Context(), w, m)
 	}}
 	f = specflags.Add(cmd, specflags.Update, a.lookups())

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
@@ -14,11 +15,20 @@ import (
 // workloadPolicy returns the settings for all workloads of this node.
 func (c Config) workloadPolicy(containers *containerd.Engine) process.Policy {
 	socket := absolute(c.SocketPath)
+	var docker map[string]string
+	if paths := c.keeperConfig().Paths; c.DockerAPI != dockerOff {
+		docker = map[string]string{
+			swarmnet.DockerSocketFull:     paths[dockerSocketName],
+			swarmnet.DockerSocketReadOnly: paths[dockerROSocketName],
+		}
+	}
 	return process.Policy{
-		Cgroup: cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits, Containers: containers,
+		DockerSockets: docker,
+		Cgroup:        cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits, Containers: containers,
 		Hidden: slices.Concat(
 			privatePaths(absolute(c.DataDir), append([]string{volumesName}, dataNames...)...),
-			privatePaths(absolute(c.RunDir), "tasks", "netns", dataLink, filepath.Base(socket)),
+			privatePaths(absolute(c.RunDir), "tasks", "netns", dataLink, filepath.Base(socket),
+				keeperName, dockerSocketName, dockerROSocketName),
 			[]string{socket},
 		),
 	}

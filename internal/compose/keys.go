@@ -193,7 +193,7 @@ func missingServiceKeys() []key {
 		refuse("pre_start post_start pre_stop", "there are no hooks: use the entrypoint, or a job and depends_on"),
 		refuse("runtime", "all containers run with runc"),
 		refuse("umask", "set it in the entrypoint"),
-		refuse("use_api_socket", noDockerAPI),
+		refuse("use_api_socket", "bind /var/run/docker.sock under volumes"),
 		refuse("volumes_from", "name the volumes in both services"),
 	)
 }

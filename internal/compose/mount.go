@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"os"
 	"path"
+	"slices"
 
 	"github.com/moby/moby/api/types/mount"
 )
-
-const noDockerAPI = "swarmnet does not serve Docker's API yet, and the node's Docker would not know this cluster"
 
 func (b *builder) mounts(list *node) (out []mount.Mount) {
 	for _, n := range list.all() {
@@ -39,9 +38,10 @@ func (b *builder) mounts(list *node) (out []mount.Mount) {
 }
 
 func (b *builder) bind(n *node) *mount.BindOptions {
+	known := []string{"/run", "/var/run", "/run/swarmnet", "/var/run/swarmnet"}
 	switch source := path.Clean(b.need(n, "source")); {
-	case path.Base(source) == "docker.sock":
-		b.refuse(n.Place, "Docker's socket cannot be bound: %s", noDockerAPI)
+	case path.Base(source) == "docker.sock" && !slices.Contains(known, path.Dir(source)):
+		b.warn(n.Place, "%s is bound as it is: only /var/run/docker.sock becomes swarmnet's socket", source)
 	case source == "/run" || source == "/var/run":
 		b.warn(n.Place, "a socket of Docker in %s knows nothing of this cluster", source)
 	}

@@ -34,9 +34,14 @@ func (b *builder) translate(s *Service, ports []port) {
 	b.onNodeNetworks(s)
 	b.beyondDocker(&s.Spec.Task, s.node)
 	b.extension(&s.Spec, s.node.get("x-swarmnet"))
+	if _, ok := s.Spec.Task.Labels[swarmnet.LabelDrainDelay]; ok {
+		b.refuse(s.At("labels"), "label %s belongs under deploy.labels", swarmnet.LabelDrainDelay)
+	}
 	for i, n := range s.node.get("volumes").all() {
 		b.accept(n.Place, spec.Task.Mounts[i].Sample().Validate())
 	}
+	_, err = s.Spec.WithDockerSocket(swarmnet.ServiceSpec{}, swarmnet.DockerAPILevel)
+	b.accept(s.At("deploy", "labels"), err)
 	if b.faults == before {
 		b.accept(s.Place, cmp.Or(limits.Service(s.Spec).Check(), s.Spec.Validate(), s.Spec.Task.ValidateResolver()))
 	}
@@ -47,7 +52,7 @@ func (s Service) origin(field string) Place {
 	const origins = `Image:image StopSignal:stop_signal Hosts:extra_hosts Mounts:volumes Isolation:isolation
 		Secrets:secrets Configs:configs Healthcheck:healthcheck LogDriver:logging Ports:ports Networks:networks
 		Constraints:deploy.placement.constraints Preferences:deploy.placement.preferences
-		EndpointSpec:deploy.endpoint_mode`
+		EndpointSpec:deploy.endpoint_mode Labels:deploy.labels`
 	for _, part := range slices.Backward(strings.Split(field, ".")) {
 		name, index, indexed := strings.Cut(strings.TrimSuffix(part, "]"), "[")
 		for pair := range strings.FieldsSeq(origins) {

@@ -17,6 +17,9 @@ func OfTask(t swarmnet.TaskSpec) uint32 { return OfService(swarmnet.ServiceSpec{
 // OfService is OfTask for a service.
 func OfService(s swarmnet.ServiceSpec) uint32 {
 	level := ofMessage(wire.ServiceSpecToProto(s).ProtoReflect())
+	if choice := s.DockerSocketChoice(); choice != "" && choice != swarmnet.DockerSocketHost {
+		level = max(level, swarmnet.DockerAPILevel) // an older manager would give the host's socket
+	}
 	if s.Task.HasPlaceholders() { // they are new texts in old fields
 		return max(level, swarmnet.NamesLevel)
 	}

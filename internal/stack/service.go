@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/compose"
+	"github.com/swarmnet/swarmnet/internal/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -53,6 +55,7 @@ func (p *Plan) planServices(ctx context.Context) {
 		}
 		planned[name], p.services = s, append(p.services, s)
 		p.checkService(s)
+		p.chooseSocket(s)
 	}
 	for _, s := range p.services {
 		for _, n := range s.Needs {
@@ -87,6 +90,16 @@ func (p *Plan) checkService(s *service) {
 			s.old.Spec.Mode, s.Spec.Mode, s.Spec.Name)
 	case s.old.Spec.HasPolicy() && !s.Spec.HasPolicy():
 		p.warn(s.Place, "the service loses its policy, and will accept all clients: x-swarmnet.allow-from keeps one")
+	}
+}
+
+// chooseSocket decides about a bind of Docker's socket as the managers will, and says so.
+func (p *Plan) chooseSocket(s *service) {
+	var err error
+	if s.Spec, err = s.Spec.WithDockerSocket(cmp.Or(s.old, &ops.Service{}).Spec, swarmnet.DockerAPILevel); err != nil {
+		p.refuse(s.Place, "%v", err)
+	} else if note := dockerspec.SocketNote(s.Spec); note != "" {
+		p.warn(s.At("volumes"), "%s", note)
 	}
 }
 

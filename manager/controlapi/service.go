@@ -1,7 +1,9 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"reflect"
 
 	"google.golang.org/grpc/codes"
@@ -48,6 +50,9 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 	if err := resolveSecrets(v, &spec, old); err != nil {
 		return spec, err
 	}
+	if spec, err = byLabels(spec, old, v.Level()); err != nil {
+		return spec, status.Error(codes.InvalidArgument, err.Error())
+	}
 	// A stored spec may fail these checks. Its service can still be changed.
 	if err := spec.Task.ValidateResolver(); err != nil && (old == nil || old.Task.ValidateResolver() == nil) {
 		return spec, status.Error(codes.InvalidArgument, err.Error())
@@ -61,6 +66,16 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 		return found(spec, v.CheckPlaceholders(spec.Task))
 	}
 	return spec, nil
+}
+
+// byLabels applies the labels that swarmnet acts on. old is nil for a new service.
+func byLabels(spec swarmnet.ServiceSpec, old *swarmnet.ServiceSpec, level uint32) (swarmnet.ServiceSpec, error) {
+	was := *cmp.Or(old, &swarmnet.ServiceSpec{})
+	if text := spec.Labels[swarmnet.LabelDrainDelay]; text != "" && text != was.Labels[swarmnet.LabelDrainDelay] {
+		return spec, fmt.Errorf("label %s is for Docker's clients and stack files: use --drain-delay",
+			swarmnet.LabelDrainDelay)
+	}
+	return spec.WithDockerSocket(was, level)
 }
 
 // serviceNetwork returns the id of a network for a service: one of the cluster, or the network host.

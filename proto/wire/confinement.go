@@ -71,7 +71,7 @@ func mountTo(m swarmnet.Mount) *pb.Mount {
 	return &pb.Mount{
 		Type: enumTo[pb.MountType](m.Type), Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly,
 		Tmpfs: unlessZero(o, options), Propagation: m.Propagation, CreateSource: m.CreateSource, NoCopy: m.NoCopy,
-		Subpath: m.Subpath, Volume: VolumeOptionsToProto(m.Volume),
+		Subpath: m.Subpath, Volume: VolumeOptionsToProto(m.Volume), DockerApi: m.DockerAPI,
 	}
 }
 
@@ -100,7 +100,7 @@ func (d *decoder) mount(m *pb.Mount) swarmnet.Mount {
 			SizeBytes: o.GetSizeBytes(), Mode: o.GetMode(), UID: o.GetUid(), GID: o.GetGid(), Exec: o.GetExec(),
 		},
 		Propagation: m.GetPropagation(), CreateSource: m.GetCreateSource(), NoCopy: m.GetNoCopy(),
-		Subpath: m.GetSubpath(), Volume: VolumeOptionsFromProto(m.GetVolume()),
+		Subpath: m.GetSubpath(), Volume: VolumeOptionsFromProto(m.GetVolume()), DockerAPI: m.GetDockerApi(),
 	}
 }
 

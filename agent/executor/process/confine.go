@@ -20,6 +20,8 @@ type Policy struct {
 	Containers *containerd.Engine
 	// Hidden are absolute paths that workloads see as empty.
 	Hidden []string
+	// DockerSockets has the daemon's socket for each value of Mount.DockerAPI. It is empty if the daemon serves none.
+	DockerSockets map[string]string
 	// Privileges and Ulimits are defaults. A workload's own take precedence.
 	Privileges swarmnet.Privileges
 	Ulimits    []swarmnet.Ulimit

@@ -1,0 +1,144 @@
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+const (
+	// keepers prints the process ids of the keepers of a node.
+	keepers = "pgrep -f -- '--keep-socket[s]' || true"
+	// bindSockets are the flags of a sandbox that has the daemon's sockets in /run.
+	bindSockets = "--tmpfs /run --mount type=bind,src=/run/swarmnet/swarmnet.sock,dst=/run/swarmnet.sock " +
+		"--mount type=bind,src=/run/swarmnet/docker.sock,dst=/run/docker.sock " +
+		"--mount type=bind,src=/run/swarmnet/docker-ro.sock,dst=/run/docker-ro.sock"
+	// socketFiles prints the inodes of the daemon's sockets.
+	socketFiles = "cd /run/swarmnet; stat -c %i swarmnet.sock docker.sock docker-ro.sock"
+)
+
+func TestE2ESocketsOutliveTheDaemon(t *testing.T) {
+	needPrograms(t, "pgrep")
+	t.Parallel()
+	c := hosts(t, 1, "--audit-log", "/run/audit.log")
+	inodes := c.onHost("n1", socketFiles)
+	// The client makes a network whenever it is told to, and answers with its exit status.
+	c.onHost("n1", `mkdir /run/talk; cd /run/talk; mkfifo ask answer; swarmnet run -d --name client `+bindSockets+` \
+		--mount type=bind,src=/run/talk,dst=/run/talk -- sh -c 'cd /run/talk; while read name <ask; do
+			said=$(swarmnet --host unix:///run/swarmnet.sock network create $name 2>&1); echo "$? $said" >answer; done'`)
+	ask := func(name, want string) {
+		t.Helper()
+		if got := c.onHost("n1", "cd /run/talk; echo "+name+" >ask; cat answer"); !strings.HasPrefix(got, want) {
+			t.Fatalf("%s: the client says %q, want %q", name, got, want)
+		}
+	}
+	ask("first", "0 ")
+	c.awaitOutput("n1", "grep first /run/audit.log", `"From":"uid=0\S* (login=\S+ )?sandbox=client"`)
+	c.bash("n1", "! swarmnet daemon --data-dir "+t.TempDir()+" 2>&1", "a daemon already answers")
+
+	for name, kill := range map[string]bool{"stopped": false, "killed": true} {
+		keeper := c.onHost("n1", keepers)
+		c.onHost("n1", "kill -9 "+keeper)
+		c.awaitOutput("n1", "{ "+keepers+"; } | grep -vx "+keeper, `^\d+$`)
+		c.succeeds(c.Stop("n1", kill))
+		c.awaitOutput("n1", "ls /run/swarmnet | grep -c '\\.sock$'", "^0$")
+		c.refused("n1", 1, []string{"cannot reach the daemon"}, "ps")
+		ask(name, "1 Error: cannot reach the daemon")
+		c.startDaemon("n1")
+		ask(name, "0 ")
+		if now := c.onHost("n1", socketFiles); now != inodes {
+			t.Errorf("the inodes were %q, and are %q", inodes, now)
+		}
+		c.awaitOutput("n1", keepers, `^\d+$`)
+	}
+
+	c.stopDaemon("n1")
+	c.startDaemon("n1", "--docker-api", "off")
+	ask("last", "0 ")
+	c.awaitOutput("n1", "find /run/swarmnet -name 'docker*.sock'", "^$")
+	c.must("n1", "daemon", "shutdown")
+	c.stopDaemon("n1")
+	c.awaitOutput("n1", keepers+"; find /run/swarmnet -name swarmnet.sock -o -name socket-keeper", "^$")
+
+	c.startDaemon("n1", "--docker-api", "on")
+	c.stopForReset("n1")
+	c.must("n1", "daemon", "reset")
+	c.awaitOutput("n1", keepers+"; find /run -path '*swarmnet*'", "^$")
+}
+
+func TestE2ESocketsInALongRunDirectory(t *testing.T) {
+	needPrograms(t, "pgrep")
+	t.Parallel()
+	c := hosts(t, 1)
+	c.stopForReset("n1")
+	c.must("n1", "daemon", "reset")
+	dir := "/run/" + strings.Repeat("long", 30)
+	flags := []string{"--run-dir", dir, "--socket", "/run/swarmnet/swarmnet.sock"}
+	c.startDaemon("n1", flags...)
+	inodes := "stat -c %i /run/swarmnet/swarmnet.sock " + dir + "/docker.sock"
+	c.must("n1", "ps")
+	before := c.onHost("n1", inodes)
+	c.succeeds(c.Stop("n1", true))
+	c.startDaemon("n1", flags...)
+	c.must("n1", "ps")
+	if now := c.onHost("n1", inodes); now != before {
+		t.Errorf("the inodes were %q, and are %q", before, now)
+	}
+}
+
+// The release stores a service that binds the host's socket, and knows no keeper.
+func TestE2ESocketsAndTheRelease(t *testing.T) {
+	release := os.Getenv("SWARMNET_RELEASE")
+	if release == "" {
+		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
+	}
+	needPrograms(t, "pgrep")
+	t.Parallel()
+	c := hosts(t, 1)
+	c.must("n1", "ps")
+	c.succeeds(c.Stop("n1", true))
+	c.succeeds(c.StartVersion(t.Context(), "n1", release))
+	c.awaitOutput("n1", keepers+"; ls /run/swarmnet | grep -e keeper -e docker", "^$")
+	c.must("n1", "cluster", "init")
+	c.onHost("n1", "touch /run/docker.sock; "+release+" service create "+bindsDockerSocket)
+	c.refused("n1", 1, []string{"feature level"},
+		"service", "update", "--label-add", "swarmnet.docker-socket=read-only", "tool")
+	c.stopDaemon("n1")
+	c.succeeds(c.StartVersion(t.Context(), "n1", binary))
+	c.awaitOutput("n1", "swarmnet service update --drain-delay 0s --force tool && echo done", "done")
+	c.toolHas("/run/docker.sock")
+	c.must("n1", "service", "update", "--label-add", "swarmnet.docker-socket=full", "tool")
+	c.toolHas("/run/swarmnet/docker.sock")
+}
+
+// bindsDockerSocket are the arguments of the service tool.
+const bindsDockerSocket = "--name tool --update-monitor 1ms --rollback-monitor 1ms --restart-delay 1ms " +
+	"--mount type=tmpfs,dst=/mnt --mount type=bind,src=/run/docker.sock,dst=/mnt/docker.sock -- sleep 1d"
+
+// toolHas waits until the task of the service tool has a file of the host as its socket.
+func (c cluster) toolHas(path string) {
+	c.t.Helper()
+	c.awaitOutput("n1", "test /proc/$(pgrep -x sleep)/root/mnt/docker.sock -ef "+path+" && echo same", "same")
+}
+
+func TestE2ETasksGetOurSocketForDockers(t *testing.T) {
+	needPrograms(t, "pgrep")
+	t.Parallel()
+	s := stacks{cluster: managerWithWorkers(t, 0)}.with(t)
+	const label = "swarmnet service update tool --label-add swarmnet.docker-socket="
+	s.run(0, "touch /run/docker.sock; swarmnet service create "+bindsDockerSocket, "swarmnet's socket", "all rights")
+	s.toolHas("/run/swarmnet/docker.sock")
+	s.run(0, label+"read-only", "swarmnet's read-only socket")
+	s.toolHas("/run/swarmnet/docker-ro.sock")
+	s.keeps(1, label+"readonly", "full, read-only or host")
+	s.keeps(1, "swarmnet service update tool --label-add swarmnet.drain-delay=1s", "--drain-delay")
+	s.run(0, label+"host", "!note")
+	s.toolHas("/run/docker.sock")
+	s.run(0, "swarmnet service rollback tool")
+	s.toolHas("/run/swarmnet/docker-ro.sock")
+
+	s.stopDaemon("n1")
+	s.startDaemon("n1", "--docker-api", "off")
+	s.mustSoon("n1", "service", "update", "-d", "--force", "tool")
+	s.soon("swarmnet service ps --no-trunc tool", "has --docker-api off")
+}

@@ -1,0 +1,37 @@
+package dockerspec
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// SocketNote tells what the tasks of a service get for a bind of Docker's socket. s is the spec as the managers store
+// it. The result is empty if there is no such bind, or if the label has chosen the host's socket.
+func SocketNote(s swarmnet.ServiceSpec) string {
+	i := slices.IndexFunc(s.Task.Mounts, swarmnet.Mount.BindsDockerSocket)
+	if i < 0 || s.DockerSocketChoice() == swarmnet.DockerSocketHost {
+		return ""
+	}
+	m, label := s.Task.Mounts[i], "the label "+swarmnet.LabelDockerSocket
+	if m.DockerAPI == "" {
+		return fmt.Sprintf("%s is the host's own socket, which does not know this cluster: "+
+			"%s=full or =read-only gives swarmnet's", m.Source, label)
+	}
+	note := "the tasks get swarmnet's read-only socket for " + m.Source
+	if m.DockerAPI == swarmnet.DockerSocketFull {
+		note = fmt.Sprintf("the tasks get swarmnet's socket for %s, with all rights", m.Source)
+		if m.ReadOnly {
+			note += " in spite of ro"
+		}
+		if s.DockerSocketChoice() == "" {
+			note += ": " + label + "=read-only or =host chooses another"
+		}
+	}
+	if user, _, _ := strings.Cut(s.Task.User, ":"); user != "" && user != "0" && user != "root" {
+		note += "; user " + user + " can use it only in the group of the daemon's --socket-group"
+	}
+	return note
+}
