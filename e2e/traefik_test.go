@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"debug/elf"
 	"os"
 	"os/exec"
 	"regexp"
@@ -19,6 +20,26 @@ const askTraefik = `for ((i = 0; ; i++)); do
 	sleep 0.04
 done >answers; touch stopped`
 
+// loaderOf returns a layer with the dynamic loader of a program. conda-forge's Traefik needs one, but no library.
+func loaderOf(t *testing.T, program string) []labimage.File {
+	f, err := elf.Open(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	files := []labimage.File{{Name: "tmp/", Mode: 0o1777}}
+	if section := f.Section(".interp"); section != nil {
+		name, _ := section.Data() // without it, the next step fails
+		path := strings.Trim(string(name), "\x00")
+		data, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, labimage.File{Name: path[1:], Mode: 0o755, Data: data})
+	}
+	return files
+}
+
 // Traefik has its default settings, and reads the tasks every 15 s. So this test mostly waits.
 func TestContainersBehindTraefik(t *testing.T) {
 	needContainers(t, "traefik")
@@ -27,7 +48,7 @@ func TestContainersBehindTraefik(t *testing.T) {
 	s := stacks{cluster: managerWithWorkers(t, 2)}.with(t)
 	image := labimage.New(map[string]any{"Env": []string{"PATH=/bin"}}, busyboxLayer(t))
 	s.withImage(imageArchive(t, "docker.io/library/busybox:1.37", image), "n1", "n2", "n3")
-	image = labimage.New(map[string]any{"Entrypoint": []string{"/traefik"}}, busyboxLayer(t))
+	image = labimage.New(map[string]any{"Entrypoint": []string{"/traefik"}}, loaderOf(t, program))
 	s.must("n1", "image", "load", "-i", imageArchive(t, "docker.io/library/traefik:v3.7", image))
 	s.example("traefik", "shop", "blog")
 	// An image with the program would take long to load.
