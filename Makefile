@@ -121,9 +121,16 @@ e2e-slow: build $(CNI)/stamp $(OLD) $(NODEJS)
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd curl docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
-e2e-containers: build $(CNI)/stamp
+e2e-containers: build $(CNI)/stamp traefik
 	.ci/install $(ENGINES) postgresql redis-server redis-tools
-	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
+	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
+
+# Traefik comes from conda-forge. Without micromamba, its test is skipped.
+TRAEFIK := $(CURDIR)/.cache/traefik
+.PHONY: traefik
+traefik:
+	test -x $(TRAEFIK)/bin/traefik || ! command -v micromamba >/dev/null || \
+	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(TRAEFIK) traefik=3.7
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
@@ -136,7 +143,7 @@ CONTAINERD := $(CURDIR)/.cache/containerd
 e2e-containerd2: build $(RELEASE) $(CONTAINERD)/stamp
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
-	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers' ./e2e $(REPORT)
+	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik' ./e2e $(REPORT)
 $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	cd tools/containerd && $(GO) build -tags no_btrfs,no_cri,no_devmapper,no_zfs -ldflags '-s -w' -o $(CONTAINERD)/ tool
 	touch $@
