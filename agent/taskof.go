@@ -12,23 +12,23 @@ import (
 //
 // Each workload has a pid namespace of its own. Of another engine's container, only the network namespace is known.
 func (a *Agent) TaskOf(pid int) (swarmnet.Task, bool) {
-	namespace := func(pid int, kind string) string {
-		name, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", pid, kind)) // the process may have ended
-		return name
+	pids, _ := os.Stat(fmt.Sprintf("/proc/%d/ns/pid", pid)) // nil is the same as no file
+	network, _ := os.Stat(fmt.Sprintf("/proc/%d/ns/net", pid))
+	is := func(namespace os.FileInfo, path string) bool {
+		other, _ := os.Stat(path)
+		return os.SameFile(namespace, other)
 	}
-	its := map[string]string{"pid": namespace(pid, "pid"), "net": namespace(pid, "net")}
-	var found swarmnet.Task
+	var adopted swarmnet.Task
 	for _, id := range a.parts.executor.List() {
-		w, want, kind := a.parts.executor.Status(id), a.runners.Wanted(id), "pid"
-		if want.Stack.Adoption != nil {
-			kind = "net"
-		}
-		if w.Phase == executor.Running && its[kind] != "" && its[kind] == namespace(w.PID, kind) {
-			if found = want.Task; kind == "pid" { // it may share the network of such a container
-				found.ID = id
-				break
+		switch w, want := a.parts.executor.Status(id), a.runners.Wanted(id); {
+		case want.Stack.Adoption != nil:
+			if is(network, a.parts.sandboxes.Path(want.Sandbox.Name)) {
+				adopted = want.Task // a workload may share its network
 			}
+		case w.Phase == executor.Running && is(pids, fmt.Sprintf("/proc/%d/ns/pid", w.PID)):
+			want.ID = id
+			return want.Task, true
 		}
 	}
-	return found, found.ID != ""
+	return adopted, adopted.ID != ""
 }

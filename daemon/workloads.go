@@ -23,8 +23,8 @@ func (c Config) workloadPolicy(containers *containerd.Engine) process.Policy {
 		}
 	}
 	return process.Policy{
-		DockerSockets: docker,
-		Cgroup:        cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits, Containers: containers,
+		Cgroup: cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits,
+		Containers: containers, DockerSockets: docker,
 		Hidden: slices.Concat(
 			privatePaths(absolute(c.DataDir), append([]string{volumesName}, dataNames...)...),
 			privatePaths(absolute(c.RunDir), "tasks", "netns", dataLink, filepath.Base(socket),

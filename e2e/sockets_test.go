@@ -9,10 +9,8 @@ import (
 const (
 	// keepers prints the process ids of the keepers of a node.
 	keepers = "pgrep -f -- '--keep-socket[s]' || true"
-	// bindSockets are the flags of a sandbox that has the daemon's sockets in /run.
-	bindSockets = "--tmpfs /run --mount type=bind,src=/run/swarmnet/swarmnet.sock,dst=/run/swarmnet.sock " +
-		"--mount type=bind,src=/run/swarmnet/docker.sock,dst=/run/docker.sock " +
-		"--mount type=bind,src=/run/swarmnet/docker-ro.sock,dst=/run/docker-ro.sock"
+	// bindSocket are the flags of a sandbox that has the daemon's socket in /run.
+	bindSocket = "--tmpfs /run --mount type=bind,src=/run/swarmnet/swarmnet.sock,dst=/run/swarmnet.sock"
 	// socketFiles prints the inodes of the daemon's sockets.
 	socketFiles = "cd /run/swarmnet; stat -c %i swarmnet.sock docker.sock docker-ro.sock"
 )
@@ -23,9 +21,11 @@ func TestE2ESocketsOutliveTheDaemon(t *testing.T) {
 	c := hosts(t, 1, "--audit-log", "/run/audit.log")
 	inodes := c.onHost("n1", socketFiles)
 	// The client makes a network whenever it is told to, and answers with its exit status.
-	c.onHost("n1", `mkdir /run/talk; cd /run/talk; mkfifo ask answer; swarmnet run -d --name client `+bindSockets+` \
+	c.onHost("n1", `mkdir /run/talk; cd /run/talk; mkfifo ask answer; swarmnet run -d --name client `+bindSocket+` \
 		--mount type=bind,src=/run/talk,dst=/run/talk -- sh -c 'cd /run/talk; while read name <ask; do
-			said=$(swarmnet --host unix:///run/swarmnet.sock network create $name 2>&1); echo "$? $said" >answer; done'`)
+			said=$(swarmnet --host unix:///run/swarmnet.sock network create $name 2>&1)
+			echo "$? $said" >answer
+		done'`)
 	ask := func(name, want string) {
 		t.Helper()
 		if got := c.onHost("n1", "cd /run/talk; echo "+name+" >ask; cat answer"); !strings.HasPrefix(got, want) {
@@ -88,6 +88,9 @@ func TestE2ESocketsInALongRunDirectory(t *testing.T) {
 
 // The release stores a service that binds the host's socket, and knows no keeper.
 func TestE2ESocketsAndTheRelease(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
 	release := os.Getenv("SWARMNET_RELEASE")
 	if release == "" {
 		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
@@ -113,7 +116,8 @@ func TestE2ESocketsAndTheRelease(t *testing.T) {
 
 // bindsDockerSocket are the arguments of the service tool.
 const bindsDockerSocket = "--name tool --update-monitor 1ms --rollback-monitor 1ms --restart-delay 1ms " +
-	"--mount type=tmpfs,dst=/mnt --mount type=bind,src=/run/docker.sock,dst=/mnt/docker.sock -- sleep 1d"
+	"--mount type=tmpfs,dst=/mnt --mount type=bind,src=/run/docker.sock,dst=/mnt/docker.sock " +
+	"--mount type=bind,src=/run/swarmnet/swarmnet.sock,dst=/mnt/swarmnet.sock -- sleep 1d"
 
 // toolHas waits until the task of the service tool has a file of the host as its socket.
 func (c cluster) toolHas(path string) {
@@ -127,6 +131,8 @@ func TestE2ETasksGetOurSocketForDockers(t *testing.T) {
 	s := stacks{cluster: managerWithWorkers(t, 0)}.with(t)
 	const label = "swarmnet service update tool --label-add swarmnet.docker-socket="
 	s.run(0, "touch /run/docker.sock; swarmnet service create "+bindsDockerSocket, "swarmnet's socket", "all rights")
+	s.run(0, "swarmnet exec $(swarmnet ps -q) swarmnet --host unix:///mnt/swarmnet.sock network create -d overlay app")
+	s.soon("swarmnet events --since 1h --until 0s | grep 'network create app'", " task=tool.1.")
 	s.toolHas("/run/swarmnet/docker.sock")
 	s.run(0, label+"read-only", "swarmnet's read-only socket")
 	s.toolHas("/run/swarmnet/docker-ro.sock")
@@ -141,4 +147,15 @@ func TestE2ETasksGetOurSocketForDockers(t *testing.T) {
 	s.startDaemon("n1", "--docker-api", "off")
 	s.mustSoon("n1", "service", "update", "-d", "--force", "tool")
 	s.soon("swarmnet service ps --no-trunc tool", "has --docker-api off")
+}
+
+// Another engine's container is known by its network namespace.
+func TestE2EAuditNamesAdoptedContainers(t *testing.T) {
+	needPrograms(t, "ip", "unshare", "nsenter")
+	t.Parallel()
+	c := engineLab{cluster: managerWithWorkers(t, 0)}
+	c.onHost("n1", "swarmnet network create -d overlay --attachable app; ip netns add guest; "+
+		c.callPlugin("ADD", "guest", "eth0", "app", ""))
+	c.onHost("n1", "nsenter --net=/run/netns/guest unshare --pid --fork swarmnet network create -d overlay own")
+	c.awaitOutput("n1", "swarmnet events --since 1h --until 0s", `network create own .* sandbox=guest`)
 }

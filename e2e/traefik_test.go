@@ -42,9 +42,12 @@ func loaderOf(t *testing.T, program string) []labimage.File {
 
 // Traefik has its default settings, and reads the tasks every 15 s. So this test mostly waits.
 func TestContainersBehindTraefik(t *testing.T) {
-	needContainers(t, "traefik")
+	needContainers(t)
+	program, err := exec.LookPath("traefik")
+	if err != nil {
+		t.Skip("traefik is not in PATH: make e2e-containers installs it if there is micromamba")
+	}
 	t.Parallel()
-	program, _ := exec.LookPath("traefik")
 	s := stacks{cluster: managerWithWorkers(t, 2)}.with(t)
 	image := labimage.New(map[string]any{"Env": []string{"PATH=/bin"}}, busyboxLayer(t))
 	s.withImage(imageArchive(t, "docker.io/library/busybox:1.37", image), "n1", "n2", "n3")

@@ -28,6 +28,7 @@ func TestUnitAndDeb(t *testing.T) {
 		zgrep -q replicas /usr/share/man/man8/swarmnet-service-create.8.gz
 		bash -ec '. /usr/share/bash-completion/completions/swarmnet; complete -p swarmnet'
 		swarmnet cluster init; `+publish)
+	s.must("n1", "ln /run/swarmnet/docker.sock /run/bound.sock") // it keeps the inode, like a container's mount
 	s.undisturbed("n1", func() {
 		// Every commented setting is valid, and a manager takes commands as soon as it has started.
 		s.must("n1", `sed -i 's/^#\([a-z]\)/\1/' /etc/swarmnet/daemon.yaml; grep '^balancer:' /etc/swarmnet/daemon.yaml
@@ -42,6 +43,7 @@ func TestUnitAndDeb(t *testing.T) {
 		s.answers(1, "n1")
 		s.must("n1", "echo 'log-level: warn' >/etc/swarmnet/daemon.yaml")
 		s.await("n1", "swarmnet node ls")
+		s.must("n1", "test /run/bound.sock -ef /run/swarmnet/docker.sock; rm /run/bound.sock")
 
 		// A removal in a chroot does not act on the running system.
 		s.must("n1", `unshare --mount sh -ec 'mount -t tmpfs tmpfs /mnt; cp -d /bin /lib* /mnt

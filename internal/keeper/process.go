@@ -66,7 +66,8 @@ func spawn(cfg Config, input int, fds map[string]int) (int, error) {
 	}
 	settings, _ := json.Marshal(cfg) // texts cannot fail
 	args := []string{fmt.Sprint("/proc/self/fd/", programFD), Arg, string(settings)}
-	pid, err := syscall.ForkExec("/bin/sh", append([]string{"sh", "-c", `read x; exec "$@"`, "swarmnet"}, args...), attr)
+	shell := []string{"sh", "-c", `read x; exec "$@"`, "swarmnet"}
+	pid, err := syscall.ForkExec("/bin/sh", append(shell, args...), attr)
 	if err != nil { // an image may have no shell
 		return syscall.ForkExec(args[0], args, attr)
 	}

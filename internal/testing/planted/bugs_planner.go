@@ -83,6 +83,12 @@ func plannerBugs() []Bug {
 		Test: scripts,
 		Why:  "A task stops while a node still sends it connections.",
 	}, {
+		Name: "orchestrator-no-drain-delay", File: "manager/orchestrator/drain.go",
+		Old:  "!p.reached(t.BalancedAt.Add(delay)):",
+		New:  "!p.reached(t.BalancedAt):",
+		Test: scripts,
+		Why:  "A task stops while Traefik still sends it requests.",
+	}, {
 		Name: "orchestrator-drain-forever", File: "manager/orchestrator/drain.go",
 		Old:  "	case p.reached(t.BalancedAt.Add(drainFor)):\n",
 		New:  "	case p.reached(t.BalancedAt.Add(1000 * drainFor)):\n",
