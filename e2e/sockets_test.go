@@ -66,16 +66,18 @@ func TestE2ESocketsOutliveTheDaemon(t *testing.T) {
 	c.awaitOutput("n1", keepers+"; find /run -path '*swarmnet*'", "^$")
 }
 
+// The run directory is too long for the address of a socket, and on another file system than --socket.
 func TestE2ESocketsInALongRunDirectory(t *testing.T) {
 	needPrograms(t, "pgrep")
 	t.Parallel()
 	c := hosts(t, 1)
 	c.stopForReset("n1")
 	c.must("n1", "daemon", "reset")
-	dir := "/run/" + strings.Repeat("long", 30)
+	c.onHost("n1", "mkdir /run/other; mount -t tmpfs other /run/other")
+	dir := "/run/other/" + strings.Repeat("long", 30)
 	flags := []string{"--run-dir", dir, "--socket", "/run/swarmnet/swarmnet.sock"}
 	c.startDaemon("n1", flags...)
-	inodes := "stat -c %i /run/swarmnet/swarmnet.sock " + dir + "/docker.sock"
+	inodes := "stat -c %i " + dir + "/docker.sock"
 	c.must("n1", "ps")
 	before := c.onHost("n1", inodes)
 	c.succeeds(c.Stop("n1", true))

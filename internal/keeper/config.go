@@ -46,6 +46,11 @@ func (c Config) unpublish(dir string) {
 	}
 }
 
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
 func sameFile(a, b string) bool {
 	first, errA := os.Lstat(a)
 	second, errB := os.Lstat(b)

@@ -1,7 +1,6 @@
 package keeper
 
 import (
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -105,8 +104,11 @@ func (h *handover) close() {
 }
 
 // offer sends the descriptors to a daemon, and reports whether that has dismissed the keeper.
-func offer(conn *net.UnixConn, names []string, fds []int) bool {
-	text := fmt.Appendf(nil, "%c%s", offered, strings.Join(names, " "))
+func offer(conn *net.UnixConn, byName map[string]int) bool {
+	text, fds := []byte{offered}, []int{}
+	for name, fd := range byName {
+		text, fds = append(text, name+" "...), append(fds, fd)
+	}
 	if _, _, err := conn.WriteMsgUnix(text, unix.UnixRights(fds...), nil); err != nil {
 		return false
 	}

@@ -88,7 +88,7 @@ func (s *Sockets) listen(name string, old *handover) (err error) {
 		}
 	}
 	linkable := sameMount(filepath.Dir(path), s.cfg.Dir)
-	if _, err := os.Lstat(link); kept && linkable && err == nil {
+	if kept && linkable && exists(link) {
 		delete(old.fds, name)
 	} else {
 		old.drop(name)
@@ -115,7 +115,7 @@ func (s *Sockets) listen(name string, old *handover) (err error) {
 }
 
 func (s *Sockets) publish(name string) error {
-	if _, err := os.Lstat(s.cfg.link(name)); err != nil {
+	if !exists(s.cfg.link(name)) {
 		return nil // it has only its public name
 	}
 	return errors.Unwrap(os.Link(s.cfg.link(name), s.cfg.path(name)))

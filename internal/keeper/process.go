@@ -124,13 +124,17 @@ func Main(args []string, stderr io.Writer) int {
 	witness, _ := os.Lstat(cfg.Witness) // before an older daemon can start
 	// By its working directory, a keeper that was stopped leaves alone the files of a daemon that has replaced it.
 	cfg.unpublish(".")
-	var fds []int
+	fds := map[string]int{}
 	for i, name := range cfg.names() {
-		fds = append(fds, firstSocketFD+i)
-		if name == controlName {
+		fd := firstSocketFD + i
+		if !exists(name) { // without a link, its public name is still there, and must not seem to have a daemon
+			unix.Close(fd)
 			continue
 		}
-		if l, err := listenerOf(firstSocketFD + i); err == nil {
+		if fds[name] = fd; name == controlName {
+			continue
+		}
+		if l, err := listenerOf(fd); err == nil {
 			go refuse(l, nil)
 		}
 	}
@@ -141,11 +145,12 @@ func Main(args []string, stderr io.Writer) int {
 }
 
 // awaitDaemon reports whether a daemon has taken the sockets before ctx has ended or the witness has changed.
-func (c Config) awaitDaemon(ctx context.Context, control *net.UnixListener, fds []int, witness os.FileInfo) bool {
-	for witness != nil && ctx.Err() == nil {
+func (c Config) awaitDaemon(ctx context.Context, control *net.UnixListener, fds map[string]int,
+	witness os.FileInfo) bool {
+	for witness != nil && exists(controlName) && ctx.Err() == nil {
 		_ = control.SetDeadline(time.Now().Add(time.Second))
 		if conn, err := control.AcceptUnix(); err == nil {
-			if offer(conn, c.names(), fds) {
+			if offer(conn, fds) {
 				return true // the end of this process closes conn
 			}
 			conn.Close()
