@@ -33,6 +33,9 @@ func (s *localServer) AdoptSandbox(ctx context.Context, req *pb.AdoptSandboxRequ
 	if err != nil {
 		return nil, badRequest(err)
 	}
+	if req.GetCheckOnly() {
+		return &pb.AdoptSandboxResponse{}, s.checkAdoption(ctx, spec)
+	}
 	r := local.AdoptRequest{
 		Owner: req.GetOwner(), Key: req.GetKey(), Spec: spec,
 		Netns: req.GetNetns(), Interface: req.GetInterface(), PortsHeld: req.GetPortsHeld(),
@@ -58,6 +61,28 @@ func (s *localServer) AdoptSandbox(ctx context.Context, req *pb.AdoptSandboxRequ
 		s.undoClaim(ctx, r)
 	}
 	return resp, err
+}
+
+// checkAdoption returns the reason why no namespace can join the network of spec now, or nil.
+func (s *localServer) checkAdoption(ctx context.Context, spec swarmnet.SandboxSpec) error {
+	r := local.AdoptRequest{Owner: "check", Key: swarmnet.NewID(), Netns: "/"}
+	r.Spec.Networks = spec.Networks
+	if err := r.Validate(); err != nil {
+		return refusal(err)
+	}
+	env, a, err := s.d.env(ctx)
+	if err != nil {
+		return err
+	}
+	st, id, cluster := s.d.local.Read(), swarmnet.TaskID(r.Key), a.Assigned().Cluster
+	if _, err := st.Network(string(spec.Networks[0].Network)); err != nil && s.d.current() != nil {
+		if now := a.Status(); !now.Live || now.Manager == "" {
+			return status.Error(codes.Unavailable, "no manager answers, and the managers give the addresses")
+		}
+		env.Cluster = append(env.Cluster, cluster.Attachable...)
+	}
+	_, err = st.Adopt(id, st.Named(id, r), env)
+	return refusal(err)
 }
 
 // identify returns the id of the sandbox for a request, which may be new, and whether the claim exists already.

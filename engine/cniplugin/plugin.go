@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/containernetworking/cni/pkg/skel"
 	"github.com/containernetworking/cni/pkg/types"
@@ -16,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet/client"
+	"github.com/swarmnet/swarmnet/internal/adoption"
 	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -25,11 +24,8 @@ import (
 // Name is the name of a link to swarmnet, through which it runs as the plugin. So the two never differ in version.
 const Name = "swarmnet-cni"
 
-const (
-	callTimeout = time.Minute
-	// errNotAvailable is the answer to STATUS while ADD would fail. Existing containers keep their networks.
-	errNotAvailable = 50
-)
+// errNotAvailable is the answer to STATUS while ADD would fail. Existing containers keep their networks.
+const errNotAvailable = 50
 
 // Main runs the command in the environment, and returns the exit status.
 func Main() int {
@@ -59,18 +55,14 @@ func command(f func(call, context.Context) error, away uint) func(*skel.CmdArgs)
 		if err := json.Unmarshal(args.StdinData, conf); err != nil {
 			return types.NewError(types.ErrDecodingFailure, "the configuration is malformed: "+err.Error(), "")
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), adoption.Timeout)
 		defer cancel()
-		host := client.DefaultHost
-		if conf.Socket != "" {
-			host = "unix://" + conf.Socket
-		}
-		c, err := client.Dial(ctx, client.Config{Host: host})
+		daemon, hangUp, err := adoption.Dial(ctx, conf.Socket)
 		if err != nil {
 			return types.NewError(away, err.Error(), "")
 		}
-		defer c.Close()
-		switch st := status.Convert(f(call{args, conf, pb.NewLocalClient(c.Conn)}, ctx)); st.Code() {
+		defer hangUp()
+		switch st := status.Convert(f(call{args, conf, daemon}, ctx)); st.Code() {
 		case codes.OK:
 			return nil
 		case codes.Unavailable, codes.DeadlineExceeded:
@@ -152,8 +144,13 @@ func (c call) gc(ctx context.Context) error {
 	return err
 }
 
-// status succeeds if the node's agent runs.
+// status succeeds if containers can join the network. Every failure has the one code that CNI defines for that.
 func (c call) status(ctx context.Context) error {
-	_, err := c.endpoints(ctx)
-	return err
+	if err := adoption.Check(ctx, c.daemon, c.conf.network()); err != nil {
+		return status.Error(codes.Unavailable, status.Convert(err).Message())
+	}
+	if _, err := c.conf.spec(""); err != nil {
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	return nil
 }

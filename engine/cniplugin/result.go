@@ -10,6 +10,7 @@ import (
 	current "github.com/containernetworking/cni/pkg/types/100"
 	cniversion "github.com/containernetworking/cni/pkg/version"
 
+	"github.com/swarmnet/swarmnet/internal/adoption"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -37,19 +38,14 @@ func (c call) extend(r *current.Result, resp *pb.AdoptSandboxResponse) error {
 	r.Interfaces = append(r.Interfaces,
 		&current.Interface{Name: c.IfName, Mac: ep.MAC.String(), Mtu: int(resp.GetMtu()), Sandbox: c.Netns})
 	for _, p := range ep.Addrs {
-		ip := &current.IPConfig{Interface: &index, Address: ipNet(p)}
-		for _, gateway := range resp.GetGateways() {
-			if len(gateway) == len(ip.Address.IP) {
-				ip.Gateway = gateway
-			}
-		}
+		ip := &current.IPConfig{Interface: &index, Address: ipNet(p), Gateway: adoption.Gateway(resp, p.Addr())}
 		r.IPs = append(r.IPs, ip)
 		if ep.DefaultRoute && ip.Gateway != nil {
 			r.Routes = append(r.Routes, &types.Route{Dst: ipNet(netip.PrefixFrom(p.Addr(), 0).Masked()), GW: ip.Gateway})
 		}
 	}
 	r.DNS = c.conf.DNS
-	r.DNS.Nameservers = []string{resolver().String()}
+	r.DNS.Nameservers = []string{adoption.Resolver().String()}
 	return nil
 }
 

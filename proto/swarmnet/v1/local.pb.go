@@ -2841,7 +2841,10 @@ type AdoptSandboxRequest struct {
 	// Name of the interface in the namespace. Empty: the first free one of eth0, eth1 and so on.
 	Interface string `protobuf:"bytes,5,opt,name=interface,proto3" json:"interface,omitempty"`
 	// The owner binds the published ports on the host, so the node only forwards them.
-	PortsHeld     bool `protobuf:"varint,6,opt,name=ports_held,json=portsHeld,proto3" json:"ports_held,omitempty"`
+	PortsHeld bool `protobuf:"varint,6,opt,name=ports_held,json=portsHeld,proto3" json:"ports_held,omitempty"`
+	// Change nothing, and fail if no namespace can join the network of spec now. Other fields are ignored, and the
+	// response is empty.
+	CheckOnly     bool `protobuf:"varint,7,opt,name=check_only,json=checkOnly,proto3" json:"check_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2914,6 +2917,13 @@ func (x *AdoptSandboxRequest) GetInterface() string {
 func (x *AdoptSandboxRequest) GetPortsHeld() bool {
 	if x != nil {
 		return x.PortsHeld
+	}
+	return false
+}
+
+func (x *AdoptSandboxRequest) GetCheckOnly() bool {
+	if x != nil {
+		return x.CheckOnly
 	}
 	return false
 }
@@ -3284,7 +3294,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\amessage\"0\n" +
 	"\bExecExit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x10\n" +
-	"\x03err\x18\x02 \x01(\tR\x03err\"\xbe\x01\n" +
+	"\x03err\x18\x02 \x01(\tR\x03err\"\xdd\x01\n" +
 	"\x13AdoptSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12,\n" +
@@ -3292,7 +3302,9 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x05netns\x18\x04 \x01(\tR\x05netns\x12\x1c\n" +
 	"\tinterface\x18\x05 \x01(\tR\tinterface\x12\x1d\n" +
 	"\n" +
-	"ports_held\x18\x06 \x01(\bR\tportsHeld\"\xa7\x01\n" +
+	"ports_held\x18\x06 \x01(\bR\tportsHeld\x12\x1d\n" +
+	"\n" +
+	"check_only\x18\a \x01(\bR\tcheckOnly\"\xa7\x01\n" +
 	"\x14AdoptSandboxResponse\x12.\n" +
 	"\asandbox\x18\x01 \x01(\v2\x14.swarmnet.v1.SandboxR\asandbox\x121\n" +
 	"\bendpoint\x18\x02 \x01(\v2\x15.swarmnet.v1.EndpointR\bendpoint\x12\x1a\n" +
