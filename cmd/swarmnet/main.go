@@ -11,13 +11,17 @@ import (
 	"github.com/swarmnet/swarmnet/cli"
 	"github.com/swarmnet/swarmnet/engine/cniplugin"
 	"github.com/swarmnet/swarmnet/internal/keeper"
+	"github.com/swarmnet/swarmnet/internal/netavark"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
 
 func main() {
-	if filepath.Base(os.Args[0]) == cniplugin.Name {
+	switch filepath.Base(os.Args[0]) {
+	case cniplugin.Name:
 		os.Exit(cniplugin.Main())
+	case netavark.Name:
+		os.Exit(netavark.Main(os.Args[1:], os.Stdin, os.Stdout))
 	}
 	os.Exit(run(context.Background(), os.Args, os.Stdin, os.Stdout, os.Stderr))
 }

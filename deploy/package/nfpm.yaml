@@ -17,6 +17,8 @@ contents:
   - {src: swarmnet, dst: /usr/bin/swarmnet}
   - {dst: /usr/lib/cni, type: dir}
   - {src: /usr/bin/swarmnet, dst: /usr/lib/cni/swarmnet-cni, type: symlink}
+  - {dst: /usr/libexec/netavark, type: dir}
+  - {src: /usr/bin/swarmnet, dst: /usr/libexec/netavark/swarmnet-netavark, type: symlink}
   - {src: swarmnet.service, dst: /usr/lib/systemd/system/swarmnet.service}
   - {src: swarmnet-shutdown.service, dst: /usr/lib/systemd/system/swarmnet-shutdown.service}
   - {dst: /usr/lib/systemd/system/mount.d, type: dir}
