@@ -74,12 +74,15 @@ func (s *localServer) checkAdoption(ctx context.Context, spec swarmnet.SandboxSp
 	if err != nil {
 		return err
 	}
-	st, id, cluster := s.d.local.Read(), swarmnet.TaskID(r.Key), a.Assigned().Cluster
+	st, id := s.d.local.Read(), swarmnet.TaskID(r.Key)
 	if _, err := st.Network(string(spec.Networks[0].Network)); err != nil && s.d.current() != nil {
 		if now := a.Status(); !now.Live || now.Manager == "" {
 			return status.Error(codes.Unavailable, "no manager answers, and the managers give the addresses")
 		}
-		env.Cluster = append(env.Cluster, cluster.Attachable...)
+		for _, n := range a.Assigned().Cluster.Attachable {
+			n.Spec.Attachable = true // the list has only what engines need
+			env.Cluster = append(env.Cluster, n)
+		}
 	}
 	_, err = st.Adopt(id, st.Named(id, r), env)
 	return refusal(err)

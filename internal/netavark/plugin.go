@@ -80,7 +80,7 @@ func create(ctx context.Context, stdin io.Reader) (object, error) {
 		return nil, err
 	}
 	defer hangUp()
-	stored["ipam_options"], stored["dns_enabled"] = object{"driver": "none"}, true
+	stored["ipam_options"] = object{"driver": "none"} // otherwise Podman chooses the addresses
 	return stored, adoption.Check(ctx, daemon, n.ours())
 }
 
@@ -117,10 +117,14 @@ func setup(ctx context.Context, netns string, stdin io.Reader) (object, error) {
 		}
 		subnets = append(subnets, subnet)
 	}
-	return object{
-		"dns_server_ips": []any{adoption.Resolver()},
-		"interfaces":     object{r.Endpoint.Interface: object{"mac_address": ep.MAC.String(), "subnets": subnets}},
-	}, nil
+	result := object{
+		"interfaces": object{r.Endpoint.Interface: object{"mac_address": ep.MAC.String(), "subnets": subnets}},
+	}
+	// If a further network named the resolver, its disconnection would take it out of the container's resolv.conf.
+	if len(resp.GetSandbox().GetAdoption().GetClaims()) == 1 {
+		result["dns_server_ips"] = []any{adoption.Resolver()}
+	}
+	return result, nil
 }
 
 func teardown(ctx context.Context, stdin io.Reader) error {

@@ -24,7 +24,6 @@ type network struct {
 	IPv6            bool `json:"ipv6_enabled"`
 	Internal        bool
 	Options         map[string]string
-	DNS             []netip.Addr `json:"network_dns_servers"`
 }
 
 // ours returns the name of swarmnet's network.
@@ -40,7 +39,20 @@ func (n network) validate() error {
 	case len(n.Subnets)+len(n.Routes) > 0 || n.IPv6 || n.Internal:
 		return errors.New("swarmnet's network decides on --subnet, --route, --ipv6 and --internal: leave them out")
 	}
-	return only(n.Options, "network", "service", "socket")
+	_, err := n.servers()
+	return cmp.Or(only(n.Options, "dns", "network", "service", "socket"), err)
+}
+
+// servers returns the name servers for other names than the cluster's.
+func (n network) servers() (out []netip.Addr, err error) {
+	for text := range strings.FieldsFuncSeq(n.Options["dns"], func(c rune) bool { return c == ',' }) {
+		server, err := netip.ParseAddr(text)
+		if err != nil {
+			return nil, fmt.Errorf("name server %q is not an IP address", text)
+		}
+		out = append(out, server)
+	}
+	return adoption.Upstream(out), nil
 }
 
 func only(options map[string]string, known ...string) error {
@@ -92,7 +104,9 @@ func (r request) spec() (spec swarmnet.SandboxSpec, err error) {
 	if !adoption.Unresolvable(r.ContainerName) {
 		spec.Name = r.ContainerName
 	}
-	spec.Task.DNS.Servers = adoption.Upstream(r.Network.DNS)
+	if spec.Task.DNS.Servers, err = r.Network.servers(); err != nil {
+		return spec, err
+	}
 	if service := cmp.Or(e.Options["service"], r.Network.Options["service"]); service != "" {
 		spec.Task.Labels = map[string]string{adoption.ServiceLabel: service}
 	}
