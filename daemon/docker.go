@@ -188,11 +188,20 @@ func (n *dockerNode) change(ctx context.Context, key string, edit func(*local.Ad
 	})
 }
 
+// Publish binds the ports for both families, unless a network of Docker is the container's gateway for one of them.
+// Then Docker binds them, too, and would fail. That happens from Docker 28 on.
 func (n *dockerNode) Publish(ctx context.Context, key string, ports []swarmnet.PortSpec) error {
-	if _, r, _ := n.d.local.Read().Claimed(dockerOwner, key); slices.Equal(r.Spec.Ports, ports) {
+	_, was, _ := n.d.local.Read().Claimed(dockerOwner, key)
+	held := len(ports) > 0 && (was.PortsHeld || sandbox.HasOtherGateway(was.Netns))
+	if slices.Equal(was.Spec.Ports, ports) && was.PortsHeld == held {
 		return nil
 	}
-	return n.change(ctx, key, func(r *local.AdoptRequest) { r.Spec.Ports = ports })
+	if held && len(was.Spec.Ports) > 0 { // the node unbinds only ports that it no longer publishes
+		if err := n.Publish(ctx, key, nil); err != nil {
+			return err
+		}
+	}
+	return n.change(ctx, key, func(r *local.AdoptRequest) { r.Spec.Ports, r.PortsHeld = ports, held })
 }
 
 // Describe sets the names first, so that a wrong label does not cost them. The sandbox counts as started only after the

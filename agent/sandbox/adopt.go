@@ -70,6 +70,21 @@ func CheckFree(path, name string) error {
 	return err
 }
 
+// HasOtherGateway reports whether the namespace at path has a default route through an interface that is not ours.
+func HasOtherGateway(path string) bool {
+	in, err := nl.Open(path)
+	if err != nil {
+		return false // the engine has not made it yet
+	}
+	defer in.Close()
+	links, _ := in.Links()
+	routes, _ := in.AllRoutes()
+	return slices.ContainsFunc(routes, func(r nl.Route) bool {
+		theirs := func(l nl.Link) bool { return l.Index == r.Index && !isOurs(l) }
+		return r.Dst.Bits() == 0 && slices.ContainsFunc(links, theirs)
+	})
+}
+
 func errTaken(name string) error {
 	return fmt.Errorf("the namespace has an interface %s already: choose another name", name)
 }
