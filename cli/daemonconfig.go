@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -27,7 +28,7 @@ func (f *daemonFlags) load(fl *pflag.FlagSet) error {
 	}
 	var errs []error
 	for _, name := range sortedKeys(settings) {
-		isPath := name == "data-dir" || name == "run-dir" || name == "socket" || name == "containerd"
+		isPath := slices.Contains([]string{"data-dir", "run-dir", "socket", "containerd", "docker-socket"}, name)
 		if f.pathsOnly && (!isPath || fl.Lookup(name) == nil) {
 			continue
 		}

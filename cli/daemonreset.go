@@ -24,8 +24,8 @@ func (a *app) daemonResetCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "reset", Short: "Remove everything of swarmnet from this host", Args: exactly(),
 		Long: `Remove everything of swarmnet from this host: tasks and sandboxes, namespaces, interfaces, firewall
 and routing rules, and the daemon's files. Kernel settings that the daemon has changed get their
-former values. If containerd runs, containers and images are removed, too. Volumes stay. Stop the
-daemon first.
+former values. If containerd runs, containers and images are removed, too. If Docker runs, it loses
+the cluster's networks. Volumes stay. Stop the daemon first.
 
 It refuses a manager without which the cluster would have no quorum.`,
 		Example: `  swarmnet daemon reset --check
@@ -61,6 +61,7 @@ It refuses a manager without which the cluster would have no quorum.`,
 	fl.StringVar(&f.c.DataDir, "data-dir", "",
 		"directory for persistent state (default: that of the last daemon since boot, or /var/lib/swarmnet)")
 	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
+	fl.StringVar(&f.c.DockerSocket, "docker-socket", "auto", "socket of the Docker engine that the daemon serves, or off")
 	f.addPaths(fl)
 	addJSONFlag(cmd, &format)
 	return cmd

@@ -39,7 +39,8 @@ type RunningFacts struct {
 	// FirewallOff is set if the daemon does not change the host's firewall.
 	FirewallOff bool
 
-	agent *agent.Agent // nil outside a cluster
+	agent  *agent.Agent // nil outside a cluster
+	docker *doctor.Docker
 }
 
 // Doctor looks for problems of this host's networks. It works without a running daemon, because it reads the cluster's
@@ -94,7 +95,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 		f.Limits.Missing, f.Limits.Cure = cgroup.Own().Missing()
 		f.Containerd = cfg.containerdFacts(ctx)
 	}
-	f.Objects = running.Objects
+	f.Objects, f.Docker = running.Objects, running.docker
 	f.Disks = disks(cfg, &unseen)
 	for _, p := range running.Degraded {
 		f.Degraded = append(f.Degraded, p.Why)
@@ -293,7 +294,7 @@ func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.Doct
 			running.agent = a
 		}
 	}
-	running.Objects = s.objectFacts(a)
+	running.Objects, running.docker = s.objectFacts(a), s.dockerFacts(ctx)
 	if m := s.d.current(); m != nil {
 		if err := m.managerError(); err != nil {
 			running.ManagerErr, running.ManagerCure = err.Error(), m.managerCure()

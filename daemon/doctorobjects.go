@@ -1,10 +1,22 @@
 package daemon
 
 import (
+	"context"
+
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
+
+// dockerFacts returns doctor's input about Docker's engine, or nil.
+func (s *localServer) dockerFacts(ctx context.Context) *doctor.Docker {
+	if s.d.cfg.DockerSocket == dockerOff {
+		return nil
+	}
+	n := &dockerNode{localServer: s}
+	return docker.Observe(ctx, docker.Config{Socket: s.d.cfg.DockerSocket, PluginDir: docker.PluginDir, Node: n})
+}
 
 // objectFacts returns doctor's input about networks, services and sandboxes. a may be nil.
 func (s *localServer) objectFacts(a *agent.Agent) doctor.Objects {

@@ -10,10 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
+	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/internal/atomicfile"
 )
 
@@ -86,12 +89,16 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 	if err := cfg.removeKeeper(); err != nil {
 		return r, err
 	}
+	inDocker := resetDocker(ctx, cfg)
 	containers := cfg.newContainerd()
 	defer containers.Close()
 	away := firstLook(ctx, containers)
 	r.Undone, err = agent.Reset(ctx, agent.Config{
 		RunDir: cfg.RunDir, CNIDir: cfg.cniDir(), Logger: cfg.Logger, Workloads: process.Policy{Containers: containers},
 	})
+	if inDocker != nil {
+		r.Kept = append(r.Kept, "any networks of the driver swarmnet in Docker: "+inDocker.Error())
+	}
 	if away != nil && containers.WasUsed() {
 		r.Kept = append(r.Kept, "any images and stopped containers: "+away.Error())
 	}
@@ -101,10 +108,8 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 	if err != nil {
 		return r, fmt.Errorf("cannot take everything off this host: %w", err)
 	}
-	if info, err := os.Lstat(cfg.SocketPath); err == nil && info.Mode().Type() == fs.ModeSocket {
-		if err := os.Remove(cfg.SocketPath); err != nil {
-			return r, err
-		}
+	if err := removeRunFiles(cfg); err != nil {
+		return r, err
 	}
 	if hasData && o.KeepData {
 		r.Kept = append(r.Kept, cfg.DataDir+": the node's data")
@@ -115,6 +120,40 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 	}
 	err = r.clearDir(cfg.RunDir, []string{dataLink})
 	return r, err
+}
+
+// dockerAPISockets returns the paths at which the daemon serves Docker's API.
+func dockerAPISockets(cfg Config) []string {
+	return []string{filepath.Join(cfg.RunDir, dockerSocketName), filepath.Join(cfg.RunDir, dockerROSocketName)}
+}
+
+// resetDocker removes the daemon's networks from Docker's engine.
+func resetDocker(ctx context.Context, cfg Config) error {
+	if cfg.DockerSocket == dockerOff {
+		return nil
+	}
+	engine, _ := os.Stat(cfg.DockerSocket)
+	for _, path := range dockerAPISockets(cfg) {
+		if own, _ := os.Stat(path); os.SameFile(own, engine) {
+			cfg.DockerSocket = "" // it is a link to ours, where a request would wait for the daemon
+		}
+	}
+	return docker.Reset(ctx, docker.Config{Socket: cfg.DockerSocket, PluginDir: docker.PluginDir})
+}
+
+// removeRunFiles removes the daemon's sockets, and the empty mount points that tasks of the host's main daemon need.
+func removeRunFiles(cfg Config) error {
+	for _, path := range append(dockerAPISockets(cfg), cfg.SocketPath) {
+		if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
+			if err := os.Remove(path); err != nil {
+				return err
+			}
+		}
+	}
+	if cfg.RunDir == "/run/swarmnet" {
+		_, _ = syscall.Rmdir(swarmnet.SecretsDir), syscall.Rmdir(swarmnet.ConfigsDir) // others may have files there
+	}
+	return nil
 }
 
 // resetConfig completes cfg. It returns an error if the directories are not those of this host's daemon.

@@ -98,6 +98,7 @@ type Facts struct {
 	Disks              []Disk
 	Limits             *Limits
 	Containerd         *Containerd
+	Docker             *Docker
 	Clock              Clock
 	Cert               *Cert
 	Managers           []Path
@@ -174,7 +175,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		conntrack, subnets, bridgeNetfilter, disks, limits, containers, clock, certificate, rootCertificate,
+		conntrack, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate, rootCertificate,
 		managers, encryption, nodes, pathMTU,
 		ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {

@@ -9,10 +9,15 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 )
 
-var errNotFound = errors.New("the engine has no such object")
+var (
+	errNotFound = errors.New("the engine has no such object")
+	// errNoEngine is the answer of programs that only speak the engine's API. A link may lead to their socket.
+	errNoEngine = errors.New("swarmnet or Podman answers at this socket")
+)
 
 // api is a client of the engine's API. Its paths have no version, because no version is served by all engines.
 type api struct{ *http.Client }
@@ -42,6 +47,10 @@ func (a api) open(ctx context.Context, method, path string, in any) (io.ReadClos
 	resp, err := a.Do(req)
 	if err != nil {
 		return nil, err
+	}
+	if server := resp.Header.Get("Server"); server == "swarmnet" || strings.HasPrefix(server, "Libpod/") {
+		resp.Body.Close()
+		return nil, errNoEngine
 	}
 	if resp.StatusCode < http.StatusBadRequest {
 		return resp.Body, nil

@@ -158,7 +158,7 @@ func (d *driver) join(ctx context.Context, r request) (object, error) {
 	if !ok {
 		return nil, errForgotten
 	}
-	j.Netns = r.SandboxKey
+	j.Netns = reachable(ctx, r.SandboxKey)
 	link, gateways, err := d.node.Join(ctx, j)
 	if err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ type portBinding struct {
 	HostIP                      netip.Addr
 }
 
-// publish is called for the one endpoint of a container that has its default route.
+// publish is called for each endpoint that is a container's gateway. From Docker 28 on, each family may have its own.
 func (d *driver) publish(ctx context.Context, r request) (object, error) {
 	var ports []swarmnet.PortSpec
 	for _, b := range r.Options.Ports {

@@ -15,6 +15,9 @@ type network struct {
 	IPAM             struct{ Options map[string]string }
 }
 
+// shows reports whether a network of the engine stands for one of the cluster.
+func (h network) shows(n swarmnet.Network) bool { return string(n.ID) == h.IPAM.Options[networkOption] }
+
 func (s *session) mirrorLater() { s.do("showing the cluster's networks", s.mirror) }
 
 // mirror gives the engine one network for each attachable one. It never changes networks of other drivers.
@@ -29,8 +32,7 @@ func (s *session) mirror() (err error) {
 	}
 	drivers := map[string]string{} // by the name of the network
 	for _, h := range have {
-		shows := func(n swarmnet.Network) bool { return string(n.ID) == h.IPAM.Options[networkOption] }
-		if h.Driver == driverName && !slices.ContainsFunc(want, shows) {
+		if h.Driver == driverName && !slices.ContainsFunc(want, h.shows) {
 			failed := s.api.call(s.ctx, http.MethodDelete, "/networks/"+h.ID, nil, nil)
 			if failed == nil {
 				continue

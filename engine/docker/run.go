@@ -15,17 +15,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	// pidFile is beside the usual socket while the engine runs.
-	pidFile = "docker.pid"
-	// reconnectAfter is the pause after a connection has ended, unless a new engine starts. It outlasts a shutdown.
-	reconnectAfter = time.Minute
-)
+// reconnectAfter is the pause after a connection has ended, unless a new engine starts. It outlasts a shutdown.
+const reconnectAfter = time.Minute
 
-// Run serves the engine whenever it runs, until ctx ends. On a host without an engine, it creates nothing and has no
-// timer.
+// Run serves the engine whenever it runs, until ctx ends. On a host without an engine's socket, it creates nothing and
+// has no timer.
 func Run(ctx context.Context, cfg Config) error {
-	appeared, stop, err := watch(cfg.Socket)
+	appeared := make(chan struct{}, 1)
+	wake := func() {
+		select {
+		case appeared <- struct{}{}:
+		default:
+		}
+	}
+	stop, err := watch(cfg.Socket, wake)
 	if err != nil {
 		return fmt.Errorf("cannot wait for %s: %w", cfg.Socket, err)
 	}
@@ -33,15 +36,19 @@ func Run(ctx context.Context, cfg Config) error {
 	var server *http.Server
 	for refused := 0; ctx.Err() == nil; {
 		var again <-chan time.Time
-		if running(cfg.Socket) {
+		if exists(cfg.Socket) {
 			if server == nil { // a starting engine makes its socket first, and then waits for its drivers
-				if server, err = serve(ctx, cfg); err != nil {
+				if server, err = serve(ctx, cfg, wake); err != nil {
 					return fmt.Errorf("cannot serve the network driver: %w", err)
 				}
 				defer server.Shutdown(context.WithoutCancel(ctx)) // the calls end with ctx
 			}
-			switch err := follow(ctx, cfg); {
+			switch err := followAwake(ctx, cfg); {
 			case ctx.Err() != nil:
+			case errors.Is(err, errNoEngine):
+				cfg.Logger.Info("no engine of Docker to serve", "socket", cfg.Socket, "why", err)
+			case err == nil: // no file tells of an engine that has its pid file elsewhere
+				again = time.After(reconnectAfter)
 			case !errors.Is(err, syscall.ECONNREFUSED):
 				cfg.Logger.Info("Docker's engine does not answer", "err", err)
 				again = time.After(reconnectAfter)
@@ -60,23 +67,31 @@ func Run(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// running reports whether an engine may be behind a socket. systemd keeps the usual socket while the engine is stopped,
-// and a connection would start it.
-func running(socket string) bool {
-	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
-	if socket == Socket && exists("/run/systemd/system") && !exists(filepath.Join(filepath.Dir(socket), pidFile)) {
-		return false
+// followAwake is follow, but returns nil if a connection would start the engine.
+func followAwake(ctx context.Context, cfg Config) error {
+	if asleep(cfg.Socket) {
+		return nil
 	}
-	return exists(socket)
+	return follow(ctx, cfg)
 }
 
-func serve(ctx context.Context, cfg Config) (*http.Server, error) {
+func (c Config) driverSocket() string { return filepath.Join(c.PluginDir, driverName+".sock") }
+
+func answers(socket string) bool {
+	c, err := net.Dial("unix", socket)
+	if err == nil {
+		c.Close()
+	}
+	return err == nil
+}
+
+// serve starts the driver. It calls activated when an engine first uses it.
+func serve(ctx context.Context, cfg Config, activated func()) (*http.Server, error) {
 	if err := os.MkdirAll(cfg.PluginDir, 0o700); err != nil {
 		return nil, err
 	}
-	path := filepath.Join(cfg.PluginDir, driverName+".sock")
-	if c, err := net.Dial("unix", path); err == nil {
-		c.Close()
+	path := cfg.driverSocket()
+	if answers(path) {
 		return nil, fmt.Errorf("another daemon answers on %s: give one of them --docker-socket off", path)
 	}
 	_ = os.Remove(path) // Listen reports a file that stays
@@ -88,16 +103,25 @@ func serve(ctx context.Context, cfg Config) (*http.Server, error) {
 		l.Close()
 		return nil, err
 	}
-	server := &http.Server{Handler: newDriver(cfg.Node), BaseContext: func(net.Listener) context.Context { return ctx }}
+	driver := newDriver(cfg.Node)
+	server := &http.Server{
+		BaseContext: func(net.Listener) context.Context { return ctx }, ConnContext: withPeer,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/Plugin.Activate" {
+				activated()
+			}
+			driver.ServeHTTP(w, r)
+		}),
+	}
 	go server.Serve(l)
 	return server, nil
 }
 
-// watch sends a value when the engine's socket or pid file is made.
-func watch(socket string) (appeared <-chan struct{}, stop func() error, err error) {
+// watch calls appeared when the engine's socket or pid file is made.
+func watch(socket string, appeared func()) (stop func() error, err error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	f := os.NewFile(uintptr(fd), "inotify")
 	if err = os.MkdirAll(filepath.Dir(socket), 0o755); err == nil {
@@ -105,9 +129,8 @@ func watch(socket string) (appeared <-chan struct{}, stop func() error, err erro
 	}
 	if err != nil {
 		f.Close()
-		return nil, nil, err
+		return nil, err
 	}
-	out := make(chan struct{}, 1)
 	go func() {
 		events := make([]byte, 4096)
 		for {
@@ -116,12 +139,9 @@ func watch(socket string) (appeared <-chan struct{}, stop func() error, err erro
 				return
 			}
 			if bytes.Contains(events[:n], []byte(filepath.Base(socket))) || bytes.Contains(events[:n], []byte(pidFile)) {
-				select {
-				case out <- struct{}{}:
-				default:
-				}
+				appeared()
 			}
 		}
 	}()
-	return out, f.Close, nil
+	return f.Close, nil
 }
