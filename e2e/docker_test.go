@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/lab"
@@ -10,10 +11,15 @@ import (
 // startDocker starts an engine with the node's own socket and directories. Its name server is an address of the lab.
 func (c engineLab) startDocker(node string) {
 	c.t.Helper()
+	c.startDockerWith(node, "--live-restore")
+}
+
+func (c engineLab) startDockerWith(node, flags string) {
+	c.t.Helper()
 	c.do(node, `echo '{}' >docker.json
 		[ ! -d /etc/docker ] || mountpoint -q /etc/docker || mount -t tmpfs none /etc/docker
 		setsid dockerd --config-file docker.json --data-root "$1/docker" --containerd /run/containerd/containerd.sock \
-			--live-restore --dns 192.0.2.254 >>docker.log 2>&1 </dev/null &
+			`+flags+` --dns 192.0.2.254 >>docker.log 2>&1 </dev/null &
 		until docker version >/dev/null 2>&1; do kill -0 $! || { tail -n 3 docker.log; exit 1; }; sleep 0.2; done`)
 }
 
@@ -45,8 +51,10 @@ services:
 networks: {app: {external: true}}
 `
 
-func TestContainersOfDockerAreMembers(t *testing.T) {
-	c := upWithDocker(t, "n2")
+func TestContainersOfDockerAreMembers(t *testing.T) { upWithDocker(t, "n2").dockersAreMembers() }
+
+func (c engineLab) dockersAreMembers() {
+	t := c.t
 	c.do("n2", dockerRun("--name one --network app --network-alias first --ip 10.7.0.77 -p 8085:80 -l swarmnet.service=web"))
 	c.named("10.7.0.77", "one", "first", "web")
 	c.published("n1", 8080, 1)
@@ -144,6 +152,28 @@ func TestContainersOfDockerOutliveRestarts(t *testing.T) {
 	c.published("n1", 8080, 2)
 	c.do("n1", "docker rm -f member")
 	c.do("n2", "docker rm -f member brief")
+}
+
+func TestContainersOfDockerAfterAReset(t *testing.T) {
+	c := upWithDocker(t, "n2")
+	c.do("n2", "docker network create theirs;"+dockerRun("--name one --network app -p 8085:80"))
+	c.until("n2", "swarmnet doctor || true", "can join attachable networks")
+	c.do("n1", "swarmnet network create -d overlay --attachable theirs")
+	c.until("n2", "swarmnet doctor || true", "Docker lacks the networks theirs")
+
+	c.ok(c.Stop("n2", true))
+	c.do("n2", "mkdir /run/secrets /run/configs; touch /run/configs/theirs; swarmnet daemon reset")
+	c.do("n2", `docker network inspect theirs; docker exec one true; ls /run/configs/theirs
+		! { docker network ls -qf driver=swarmnet; find /run -path '*swarmnet*' -o -path /run/secrets; } | grep .`)
+	c.do("n2", "docker rm -f one")
+}
+
+func TestE2EDockersSocketAsALinkToOurs(t *testing.T) {
+	t.Parallel()
+	c := engineLab{hosts(t, 1)}
+	c.do("n1", "ln -s /run/swarmnet/docker.sock /run/docker.sock")
+	c.until("n1", "cat "+filepath.Join(c.Dir(), "n1", "daemon.log"), "no engine of Docker to serve")
+	c.do("n1", "swarmnet doctor >found || true; grep -q daemon found; ! grep '^[a-zA-Z ]* docker ' found")
 }
 
 // The engine tells a container's labels only after its start.

@@ -1,0 +1,185 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/manual"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// move is two hosts with Docker's Swarm, on which a test follows docs/from-swarm.md.
+type move struct {
+	engineLab
+	blocks []manual.Block
+	ran    map[int]bool // by the line of the block
+}
+
+// inSwarm gives docker the files in swarm/, which need no IPVS.
+const inSwarm = `docker() { (cd swarm && exec env docker "$@"); }
+`
+
+// block returns the one block of the page that contains a text.
+func (m move) block(piece string) string {
+	m.t.Helper()
+	found := slices.DeleteFunc(slices.Clone(m.blocks), func(b manual.Block) bool {
+		return !strings.Contains(b.Text, piece)
+	})
+	if len(found) != 1 {
+		m.t.Fatalf("%d blocks of the page contain %q", len(found), piece)
+	}
+	m.ran[found[0].Line] = true
+	return found[0].Text
+}
+
+func (m move) follow(piece string, nodes ...string) {
+	m.t.Helper()
+	for _, node := range nodes {
+		m.do(node, inSwarm+m.block(piece))
+	}
+}
+
+// file writes a stack file on n1. Swarm's copy has no virtual addresses, and its ports are in host mode.
+func (m move) file(name, text string) {
+	text = strings.Replace(text, "alpine/socat", "localhost/socat:1", 1)
+	m.write("n1", name, text)
+	text = strings.ReplaceAll(text, "    deploy:\n", "    deploy:\n      endpoint_mode: dnsrr\n")
+	text = regexp.MustCompile(`"(\d+):(\d+)"`).ReplaceAllString(text, "{published: $1, target: $2, mode: host}")
+	m.write("n1", "swarm/"+name, text)
+}
+
+func upWithSwarm(t *testing.T) move {
+	t.Helper()
+	traefik := os.Getenv("SWARMNET_TRAEFIK")
+	if traefik == "" {
+		t.Skip("long: make e2e-databases installs Traefik")
+	}
+	needContainers(t, "dockerd", "docker", "nft", "/usr/bin/socat", traefik)
+	t.Parallel()
+	blocks, _, err := manual.Read("../docs/from-swarm.md")
+	m := move{engineLab{hosts(t, 2)}, blocks, map[int]bool{}}
+	m.ok(err)
+	image := func(name, program string) string {
+		return programImageWith(t, map[string]any{"Entrypoint": []string{program}}, name, "", program)
+	}
+	images := []string{whoamiArchive(t), image("localhost/socat:1", "/usr/bin/socat"),
+		image("localhost/traefik:1", traefik)}
+	for _, node := range []string{"n1", "n2"} {
+		m.ok(m.StartContainerd(t.Context(), node))
+		m.startDockerWith(node, "") // Swarm refuses live-restore
+		m.do(node, "mkdir swarm; for i in "+strings.Join(images, " ")+"; do docker load -i $i; done")
+	}
+	token := m.do("n1", "docker swarm init --advertise-addr 192.0.2.1 >&2; docker swarm join-token -q worker")
+	m.do("n2", "docker swarm join --advertise-addr 192.0.2.2 192.0.2.1 --token "+token)
+	for _, name := range []string{"proxy.yml", "shop.yml", "db.yml"} {
+		text, err := os.ReadFile(filepath.Join("testdata/fromswarm", name))
+		m.ok(err)
+		m.file(name, string(text))
+	}
+	for _, name := range []string{"shop-moving.yml", "shop-relay.yml", "db-moving.yml", "proxy-moving.yml"} {
+		m.file(name, m.block("# "+name))
+	}
+	m.do("n1", inSwarm+`docker network create -d overlay proxy
+		printf 'hush' | docker secret create password -; printf 'a=1' | docker config create settings -
+		for s in proxy shop db; do docker stack deploy -c $s.yml $s; done`)
+	m.until("n1", "docker service ls --format '{{.Name}} {{.Replicas}}'", "proxy_traefik 1/1", "shop_web 2/2", "db_main 1/1")
+	return m
+}
+
+// answeredBy waits until the answers at port 80 come from exactly these clusters.
+func (m move) answeredBy(swarm, swarmnet bool) {
+	m.t.Helper()
+	labtest.Eventually(m.t, fmt.Sprintf("answers of Swarm: %t, of swarmnet: %t", swarm, swarmnet), func() error {
+		ours := map[bool]bool{}
+		for _, r := range m.ask(20, "http://192.0.2.1") {
+			if r.Err != "" {
+				return fmt.Errorf("%+v", r)
+			}
+			ours[r.Answer.Service != ""] = true
+		}
+		if ours[false] != swarm || ours[true] != swarmnet {
+			return fmt.Errorf("answers of swarmnet: %v", ours)
+		}
+		return nil
+	})
+}
+
+func (m move) formCluster() {
+	m.until("n1", "swarmnet doctor || true", "Docker is in a Swarm", "port 7946 is taken")
+	m.fails("n1", "swarmnet cluster init --advertise-addr 192.0.2.1", "--gossip-port 7947")
+	for _, node := range []string{"n1", "n2"} {
+		m.write(node, "daemon.yaml", m.block("gossip-port"))
+		m.ok(m.Stop(node, false))
+		m.ok(m.Start(m.t.Context(), node, "--config", filepath.Join(m.dir(node), "daemon.yaml")))
+		m.do(node, "for i in whoami traefik; do docker save localhost/$i:1 | swarmnet load; done")
+	}
+	m.follow("cluster init", "n1")
+	token := m.do("n1", "swarmnet cluster join-token -q worker")
+	m.do("n2", "swarmnet cluster join --advertise-addr 192.0.2.2 192.0.2.1 --token "+token)
+	m.ok(m.WaitContainerd(m.t.Context(), "n1", "n2"))
+	m.until("n1", "swarmnet doctor")
+	m.until("n2", "swarmnet doctor")
+}
+
+func TestContainersLongMovingFromSwarm(t *testing.T) {
+	m := upWithSwarm(t)
+	const inOldDB = "docker exec $(docker ps -qf name=db_main) "
+	m.answeredBy(true, false)
+	m.do("n1", inOldDB+"sh -c 'echo rows >/data/table; chown 7 /data/table'")
+	f := m.floodAll(80, "n1")
+	m.follow("stack config", "n1")
+	f.during("the cluster is formed", m.formCluster)
+	f.during("shop moves", func() {
+		m.follow("secret create", "n1")
+		m.follow("--dry-run", "n1")
+		m.do("n1", "swarmnet exec $(swarmnet ps -q -f name=shop_web | head -n 1) cat /run/secrets/password /settings",
+			"husha=1")
+		m.follow("docker stack deploy -c shop-relay.yml", "n1")
+		m.until("n1", "docker service ls -f name=shop-relay", "2/2")
+		m.answeredBy(true, true)
+		m.follow("traefik.enable=false", "n1")
+		m.answeredBy(false, true)
+		m.follow("docker stack rm shop\n", "n1")
+		m.until("n1", "! docker ps | grep ' shop_web'; "+inOldDB+"wget -qO- http://shop_web/json", `"shop_web"`)
+	})
+	f.during("db moves", func() {
+		m.follow("cp -a", "n1")
+		m.follow("-c db-moving.yml", "n1")
+		m.do("n1", "swarmnet exec $(swarmnet ps -q -f name=db_main) -- sh -c 'stat -c %u /data/table; cat /data/table'",
+			"7\nrows")
+	})
+	f.during("the proxy's port changes over, back, and over again", func() {
+		m.follow("-c proxy-moving.yml", "n1")
+		m.published("n1", 8081, 2)
+		m.until(lab.Outside, "swarmnet probe get http://192.0.2.1:8080", "shop_web")
+		m.follow("nft -f", "n1", "n2")
+		m.until(lab.Outside, "swarmnet probe get http://192.0.2.2", "shop_web") // Swarm has no proxy there
+		m.follow("nft delete", "n1")
+		m.answeredBy(false, true)
+		m.follow("nft -f", "n1")
+	})
+	f.during("the proxy moves", func() {
+		m.follow("docker stack rm proxy", "n1")
+		for _, node := range []string{"n1", "n2"} {
+			m.until(node, "nft list set inet swarmnet_ingress published4", "tcp . 80,")
+		}
+		m.follow("nft delete", "n1", "n2")
+	})
+	f.during("the temporary ports go", func() { m.follow("docker stack rm shop-relay", "n1") })
+	f.during("Swarm and Docker end", func() {
+		m.follow("swarm leave", "n2", "n1")
+		m.stopDocker("n2")
+		m.stopDocker("n1")
+	})
+	for _, b := range m.blocks {
+		if !m.ran[b.Line] {
+			t.Errorf("the block at line %d of the page has not run", b.Line)
+		}
+	}
+}

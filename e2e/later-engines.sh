@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Unpacks Docker and Podman of a later Debian release into a directory: later-engines.sh RELEASE DIR
+# Tests lay DIR/usr over the /usr of a lab's node. The mirror and the rules for its dates are those of this machine.
+set -euo pipefail
+# shellcheck disable=SC2016 # a field of apt
+mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sort -u | sed -n 1p)
+[[ $mirror ]] || { echo "apt knows no mirror of Debian: run apt-get update" >&2 && exit 1; }
+dates=$(mktemp)
+trap 'rm -f "$dates"' EXIT
+apt-config dump Acquire::Check-Valid-Until Acquire::Check-Date >"$dates"
+rm -rf --one-file-system "$2" "$2.tmp"
+mkdir -p "$(dirname "$2")"
+unshare --mount mmdebstrap --quiet --variant=extract --aptopt="$dates" \
+  --include=base-files,docker.io,netavark,podman,runc "$1" "$2.tmp" \
+  "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" </dev/null
+mv "$2.tmp" "$2"
