@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -56,11 +57,8 @@ func (m move) file(name, text string) {
 
 func upWithSwarm(t *testing.T) move {
 	t.Helper()
-	traefik := os.Getenv("SWARMNET_TRAEFIK")
-	if traefik == "" {
-		t.Skip("long: make e2e-databases installs Traefik")
-	}
-	needContainers(t, "dockerd", "docker", "nft", "/usr/bin/socat", traefik)
+	needContainers(t, "dockerd", "docker", "nft", "/usr/bin/socat", "traefik")
+	traefik, _ := exec.LookPath("traefik")
 	t.Parallel()
 	blocks, _, err := manual.Read("../docs/from-swarm.md")
 	m := move{engineLab{hosts(t, 2)}, blocks, map[int]bool{}}

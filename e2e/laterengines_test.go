@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -12,11 +11,8 @@ import (
 // upWithLaterEngines returns a lab in which n2 has the Docker, containerd and Podman of later-engines.sh.
 func upWithLaterEngines(t *testing.T) engineLab {
 	t.Helper()
-	root := os.Getenv("SWARMNET_LATER_ENGINES")
+	root, _ := filepath.Abs("../.cache/later-engines") // make e2e-databases unpacks them
 	needContainers(t, "docker", "docker-compose", filepath.Join(root, "usr/sbin/dockerd"))
-	if root == "" {
-		t.Skip("long: make e2e-databases unpacks the engines")
-	}
 	t.Parallel()
 	c := upForEngines(t)
 	c.do("n2", fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", root))
