@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // serviceRequest is the body of a creation or an update.
@@ -104,7 +105,16 @@ func (c *call) createService() error {
 	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusCreated, swarm.ServiceCreateResponse{ID: s.GetId(), Warnings: warnings})
+	return c.reply(http.StatusCreated, swarm.ServiceCreateResponse{ID: s.GetId(), Warnings: withSocket(warnings, s)})
+}
+
+// withSocket adds the note on a bind of Docker's socket, if a stored service has one.
+func withSocket(warnings []string, s *pb.Service) []string {
+	spec, _ := wire.ServiceSpecFromProto(s.GetSpec())
+	if note := dockerspec.SocketNote(spec); note != "" {
+		return append(warnings, note)
+	}
+	return warnings
 }
 
 func (c *call) updateService() error {
@@ -126,7 +136,7 @@ func (c *call) updateService() error {
 	if err != nil {
 		return err
 	}
-	_, err = c.ops.ChangeService(c.ctx, string(s.ID), func(spec *swarmnet.ServiceSpec) error {
+	changed, err := c.ops.ChangeService(c.ctx, string(s.ID), func(spec *swarmnet.ServiceSpec) error {
 		if !reflect.DeepEqual(*spec, s.Spec) {
 			return errStale
 		}
@@ -135,6 +145,10 @@ func (c *call) updateService() error {
 	})
 	if err != nil {
 		return err
+	}
+	sameMounts := reflect.DeepEqual(next.Task.Mounts, s.Spec.Task.Mounts)
+	if !sameMounts || next.DockerSocketChoice() != s.Spec.DockerSocketChoice() {
+		warnings = withSocket(warnings, changed.Service)
 	}
 	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{Warnings: warnings})
 }

@@ -70,6 +70,7 @@ func showTask(t swarmnet.Task, s swarmnet.Service) swarm.Task {
 		d.Status.PortStatus.Ports = dockerspec.Ports(slices.DeleteFunc(t.Ports, inMesh))
 	}
 	if s.Spec.Mode.IsJob() {
+		d.Slot = max(0, d.Slot-1) // Swarm counts those of a job from 0, and its CLI ignores the last one otherwise
 		d.JobIteration = &swarm.Version{Index: min(t.SpecVersion, s.Update.SpecVersion)}
 	}
 	return d

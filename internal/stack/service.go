@@ -118,6 +118,7 @@ func (p *Plan) complete(s *service) {
 	if s.old == nil {
 		return
 	}
+	s.Spec.DockerForm = s.old.Spec.DockerForm // only Docker's clients read it, and it applies to equal values only
 	was := s.old.Spec.Task
 	if t.ForceUpdate = was.ForceUpdate; !s.Spec.Mode.IsJob() || len(t.Secrets) != len(was.Secrets) {
 		return
