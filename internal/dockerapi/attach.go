@@ -18,8 +18,8 @@ func (c *call) attachContainer(api nodeAPI, b box) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	t := talk{output: c.outputOf(b), cancel: cancel, stdin: c.flag("stdin") && b.Spec.Task.Stdin}
-	// A client that attaches before the start owns the standard input. Another one only leaves at its end.
-	t.leaveAtEOF = b.State == swarmnet.SandboxRunning
+	// Only a client that attaches before the start owns the standard input.
+	t.keepInput = b.State == swarmnet.SandboxRunning
 	keys, err := detachKeys(c.query("detachKeys"))
 	var logs pb.Local_LogsClient
 	if err == nil && (c.flag("logs") || !c.flag("stream")) {

@@ -16,10 +16,10 @@ import (
 // talk connects a client with a process, by Attach or Exec.
 type talk struct {
 	output
-	stream     pb.Local_ExecClient
-	cancel     context.CancelFunc // ends the stream
-	stdin      bool
-	leaveAtEOF bool // the end of the client's input ends the stream, and not the input of the process
+	stream    pb.Local_ExecClient
+	cancel    context.CancelFunc // ends the stream
+	stdin     bool
+	keepInput bool // the input of the process does not end with the client's
 }
 
 // openTalk returns when the daemon has accepted a start.
@@ -70,14 +70,14 @@ func (t talk) take(ctx context.Context, in io.Reader, watch *keyWatch) {
 	for buf := make([]byte, 32<<10); ; {
 		n, err := in.Read(buf)
 		data, detach := watch.scan(buf[:n])
-		if send(data); detach || err != nil && (err != io.EOF || t.stdin && t.leaveAtEOF) {
+		if send(data); detach || err != nil && err != io.EOF {
 			return
 		}
 		if err != nil {
 			break
 		}
 	}
-	if send(watch.held); t.stdin {
+	if send(watch.held); t.stdin && !t.keepInput {
 		_ = t.stream.Send(&pb.ExecRequest{Message: &pb.ExecRequest_CloseStdin{CloseStdin: true}})
 	}
 	// A client that only reads has closed its half, too. An empty write to a unix socket fails if it has closed both.
