@@ -236,7 +236,8 @@ func (p page) typesOnTerminal(line string) {
 }
 
 func (p page) containerHealth() {
-	for _, check := range []string{"--health-cmd 'test -e /tmp/ok'", "--health-http 80/ok", "--health-tcp 81"} {
+	const command = "--health-cmd 'echo out && echo err >&2 && test -e /tmp/ok'"
+	for _, check := range []string{command, "--health-http 80/ok", "--health-tcp 81"} {
 		p.types("n1", "run -d --name h --health-interval 200ms --health-retries 1 "+check+" "+
 			inWhoami+" httpd -f -h /tmp")
 		p.printsSoon("<unhealthy>", "inspect", "h", "--format", "<{{.Status.Health}}>")

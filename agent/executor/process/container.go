@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -163,7 +164,16 @@ func (s *shim) execInside(c *net.UnixConn, req request, files [3]*os.File) {
 // probeInside runs a health check in the container, by default the image's. If containerd fails, the error is
 // executor.ErrUnavailable.
 func (s *shim) probeInside(command []string, timeout time.Duration) error {
-	p, err := s.startInside(executor.Exec{Command: command})
+	r, w, err := os.Pipe() // without one, containerd gives the command files that it cannot write to
+	if err != nil {
+		return err
+	}
+	go func() {
+		_, _ = io.Copy(io.Discard, r)
+		r.Close()
+	}()
+	p, err := s.startInside(executor.Exec{Command: command, Stdout: w, Stderr: w})
+	w.Close()
 	if err != nil {
 		return err
 	}
