@@ -61,7 +61,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Local is the API of a single node: its membership in a cluster, its own networks, and its sandboxes. The daemon
-// serves it on its local socket only.
+// serves it on its local socket only. The server of Docker's API calls it for its clients, with their roles.
 //
 // A reference to an object is its full id, its exact name, or a unique prefix of its id. They are tried in this order.
 // The errors have the same codes as those of Control.
@@ -552,7 +552,7 @@ type Local_TraceClient = grpc.ServerStreamingClient[TraceStep]
 // for forward compatibility.
 //
 // Local is the API of a single node: its membership in a cluster, its own networks, and its sandboxes. The daemon
-// serves it on its local socket only.
+// serves it on its local socket only. The server of Docker's API calls it for its clients, with their roles.
 //
 // A reference to an object is its full id, its exact name, or a unique prefix of its id. They are tried in this order.
 // The errors have the same codes as those of Control.
