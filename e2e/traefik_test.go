@@ -17,7 +17,7 @@ import (
 const askTraefik = `for ((i = 0; ; i++)); do
 	if [ -e stop ] && ((i >= 1000)); then break; fi
 	for page in shop blog; do busybox wget -qO- http://192.0.2.2:8000/$page/ 2>&1 || echo "$page has failed"; done
-	sleep 0.04
+	[ -e stop ] || sleep 0.04
 done >answers; touch stopped`
 
 // loaderOf returns a layer with the dynamic loader of a program. conda-forge's Traefik needs one, but no library.
@@ -56,8 +56,9 @@ func TestContainersBehindTraefik(t *testing.T) {
 	s.example("traefik", "shop", "blog")
 	// An image with the program would take long to load.
 	s.run(0, `echo '  proxy: {pull_policy: never, volumes: ["`+program+`:/traefik:ro"]}' >>quick.yml`)
-	s.run(0, deployExample+"edge", "swarmnet's read-only socket", "stack edge is deployed")
-	s.startsNoTask("edge", deployExample+"edge")
+	s.file("spread.yml", "services: {shop: &one {deploy: {placement: {max_replicas_per_node: 1}}}, blog: *one}")
+	s.run(0, deployExample+"-c spread.yml edge", "swarmnet's read-only socket", "stack edge is deployed")
+	s.startsNoTask("edge", deployExample+"-c spread.yml edge")
 	const pages = "for p in shop blog; do for i in 1 2 3; do busybox wget -qO- http://192.0.2.2:8000/$p/; done; done"
 	const first = "blog 1 on n1 blog 1 on n2 blog 1 on n3 shop 1 on n1 shop 1 on n2 shop 1 on n3"
 	s.soon(pages+" | sort | xargs", first)
