@@ -32,6 +32,7 @@ var scenarios = []scenario{
 	{"swarm", "the CPU time of a published port against a model of Docker Swarm's path", againstSwarm},
 	{"writes", "small durable writes by the control API against those to etcd", smallWrites},
 	{"stack", "a stack of 100 services checked and stored, against 100 calls of the API", largeStack},
+	{"docker", "1,000 services and their tasks listed by Docker's API, against gRPC", dockerLists},
 	{"idle", "what a daemon takes while nothing happens", idleDaemons},
 	{"startup", "the start of a shim and of a daemon, and a shim's memory, against the last release", startup},
 	{"programming", "1,000 services of 10 tasks on one node, from nothing and a task's change at a time", programming},

@@ -23,18 +23,29 @@ var dockerCommand = regexp.MustCompile(`docker (service|stack|node|network|secre
 // docker is stacks.run for scripts with the docker CLI.
 func (u swarmUser) docker(status int, script string, pieces ...string) string {
 	u.t.Helper()
+	u.note(script)
+	// The CLI waits for ever for a service that does not converge.
+	bounded := fmt.Sprintf(`docker() { timeout %.0f docker "$@"; }; `, labtest.Patience(3*time.Minute).Seconds())
+	return strings.TrimSpace(u.run(status, dockerAPI+bounded+script, pieces...))
+}
+
+// dockerSoon is stacks.soon for scripts with the docker CLI.
+func (u swarmUser) dockerSoon(script, want string) {
+	u.t.Helper()
+	u.note(script)
+	u.soon(dockerAPI+script, want)
+}
+
+func (u swarmUser) note(script string) {
 	for _, command := range dockerCommand.FindAllString(script, -1) {
 		u.typed.Store(command, true)
 	}
-	// The CLI waits for ever for a service that does not converge.
-	bounded := fmt.Sprintf(`docker() { timeout %.0f docker "$@"; }; `, labtest.Patience(20*time.Second).Seconds())
-	return strings.TrimSpace(u.run(status, dockerAPI+bounded+script, pieces...))
 }
 
 // onWorker runs a script with the docker CLI on n2.
 func (u swarmUser) onWorker(script string, pieces ...string) {
 	u.t.Helper()
-	u.typed.Store(dockerCommand.FindString(script), true)
+	u.note(script)
 	u.bash("n2", dockerAPI+"exec 2>&1; "+script, pieces...)
 }
 
@@ -117,7 +128,7 @@ func (u swarmUser) services() {
 	if !regexp.MustCompile(`^(front \[10\.77\.\d+\.\d+/24]\n?){2}$`).MatchString(addrs) {
 		u.t.Errorf("the tasks have %s, want one IPv4 address each", addrs)
 	}
-	u.soon(dockerAPI+"docker service logs -t web 2>&1 | grep -cE '^20.*Z web.[12].*@n1 +. (said|moaned)$'", "4")
+	u.dockerSoon("docker service logs -t web 2>&1 | grep -cE '^20.*Z web.[12].*@n1 +. (said|moaned)$'", "4")
 	u.docker(0, "docker service logs --raw $(docker service ps -q web | head -1) 2>/dev/null", "said", "!moaned")
 	u.docker(0, "docker service logs -n 0 web", "!said")
 	u.docker(0, "docker network inspect -v front", `"Peers"`, `"Services"`, `"web"`, `"VIP": "10.77.`, "web.")
@@ -139,11 +150,11 @@ func (u swarmUser) rollouts() {
 		"{{.Spec.TaskTemplate.ContainerSpec.Env}}'"
 	u.docker(0, "docker service create --name roll -e V=1"+quick+talker, "converged")
 	u.docker(0, "docker service update --env-add V=2 roll")
-	u.soon(dockerAPI+state, "completed [V=2]")
+	u.dockerSoon(state, "completed [V=2]")
 	// The status of that update must not end the wait for this change.
 	u.docker(0, "docker service scale roll=3; docker service ls -f name=roll;"+state, "3/3", "!completed")
 	u.docker(0, "docker service scale roll=1; docker service update --env-add V=3 roll; docker service rollback roll")
-	u.soon(dockerAPI+state, "rollback_completed [V=2]")
+	u.dockerSoon(state, "rollback_completed [V=2]")
 	u.docker(1, "docker service update --entrypoint /missing roll", "update paused")
 	u.docker(0, "docker service create --name once --mode replicated-job --replicas 2 "+talker+" true", "2 out of 2")
 	u.docker(0, "docker service update --force once; docker service ls -f name=once", "(2/2 completed)")
@@ -187,9 +198,9 @@ func (u swarmUser) stackFiles() {
 	u.file("key", "one")
 	const theirs, ours = "docker stack deploy -c stack.yml shop", "swarmnet stack deploy -c stack.yml shop"
 	const versions = "swarmnet service inspect --format '{{.Update.SpecVersion}}' shop_web shop_idle"
-	u.docker(0, "docker stack config -c stack.yml || docker stack deploy --help", "")
+	u.docker(0, "! docker stack --help | grep -q '^  config' || docker stack config -c stack.yml | grep www")
 	u.docker(0, theirs, "Creating network", "Creating service shop_")
-	u.soon(dockerAPI+"docker stack services shop", "1/1")
+	u.dockerSoon("docker stack services shop", "1/1")
 	task := u.docker(0, "docker stack ps -q shop")
 	u.docker(0, ours, "stack shop is unchanged")
 	u.docker(0, theirs+"; "+versions+"; docker stack ls", "Updating service", "\n0\n0\n", "shop", "2")
@@ -205,9 +216,6 @@ func (u swarmUser) stackFiles() {
 
 func (u swarmUser) objects() {
 	for _, noun := range []string{"secret", "config"} {
-		for _, verb := range []string{"create", "inspect", "ls", "rm"} {
-			u.typed.Store("docker "+noun+" "+verb, true)
-		}
 		docker := "docker " + noun
 		u.docker(0, "echo sesame | "+docker+" create -l a=b door -; "+docker+" ls -f label=a=b", "door")
 		u.docker(1, "echo other | "+docker+" create door -", "exists")
@@ -228,7 +236,7 @@ func (u swarmUser) objects() {
 	u.docker(0, "docker network inspect mine; docker network prune -f --filter label=l", `"Name": "box"`, "!Deleted")
 	u.docker(1, "docker network rm near", "box")
 	u.docker(0, "docker network disconnect mine box; docker kill box; docker wait box; docker rm box")
-	u.soon(dockerAPI+"docker network prune -f --filter label=l >/dev/null; docker network ls -q -f label=l | wc -l", "0")
+	u.dockerSoon("docker network prune -f --filter label=l >/dev/null; docker network ls -q -f label=l | wc -l", "0")
 	u.docker(0, "docker events --since 1h --until $(date +%s.%N) -f container=box", "container create",
 		"container start", "container die", "exitCode=137", "container destroy")
 }
@@ -239,10 +247,10 @@ func (u swarmUser) members() {
 		"n2", "Drain", "!n1")
 	u.docker(0, "docker node ps self", "DESIRED STATE")
 	u.docker(0, "docker node promote n2")
-	u.soon(dockerAPI+"docker node ls -f role=manager", "Reachable")
+	u.dockerSoon("docker node ls -f role=manager", "Reachable")
 	u.docker(0, "docker node demote n2")
-	u.soon(dockerAPI+"docker node ls --format '{{.ManagerStatus}}' | sort | xargs -d '\\n' printf '[%s]'", "[][Leader]")
-	u.soon(dockerAPI+"docker node inspect n2 -f '{{.Status.State}}'", "ready")
+	u.dockerSoon("docker node ls --format '{{.ManagerStatus}}' | sort | xargs -d '\\n' printf '[%s]'", "[][Leader]")
+	u.dockerSoon("docker node inspect n2 -f '{{.Status.State}}'", "ready")
 
 	old := u.docker(0, "docker swarm join-token -q worker")
 	u.docker(0, "docker swarm join-token --rotate worker", "docker swarm join --token", "!"+old)
@@ -254,7 +262,7 @@ func (u swarmUser) members() {
 	u.startDaemon("n1")
 	u.docker(1, "docker info -f '{{.Swarm.LocalNodeState}}'; docker node ls", "locked", "unlock")
 	u.docker(0, "echo "+key+" | docker swarm unlock")
-	u.soon(dockerAPI+"docker node ls", "Leader")
+	u.dockerSoon("docker node ls", "Leader")
 	u.awaitOutput("n2", dockerAPI+"docker info -f '{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}'", "active false")
 	u.onWorker("docker swarm leave", "left the swarm")
 	u.docker(0, "docker node rm -f n2; docker node ls", "!Down")

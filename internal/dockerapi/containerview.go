@@ -12,11 +12,13 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/storage"
+	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // boxView has the objects that the descriptions of containers refer to.
@@ -178,10 +180,17 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 	if command := slices.Concat(config.Entrypoint, config.Cmd); len(command) > 0 {
 		d.Path, d.Args = command[0], command[1:]
 	}
+	// A task and its container have one id, and `docker inspect` stops at the container. So that has the fields of both.
+	var task *swarm.Task
+	if b.Service != "" {
+		c.ctx = wire.AcceptOld(c.ctx)
+		task, _ = c.describeTask(string(b.ID)) // only a manager knows them
+	}
 	return c.reply(http.StatusOK, struct {
 		container.InspectResponse
 		NetworkSettings settings
-	}{d, n})
+		*swarm.Task
+	}{d, n, task})
 }
 
 func noStorage() *storage.DriverData { return &storage.DriverData{Data: map[string]string{}} }

@@ -151,21 +151,29 @@ func (c *call) task(ref string) (ops.TaskDetail, error) {
 }
 
 func (c *call) inspectTask() error {
-	control, err := c.control()
+	d, err := c.describeTask(c.ref())
 	if err != nil {
 		return err
 	}
-	t, err := c.task(c.ref())
+	return c.reply(http.StatusOK, d)
+}
+
+func (c *call) describeTask(ref string) (*swarm.Task, error) {
+	control, err := c.control()
 	if err != nil {
-		return err
+		return nil, err
+	}
+	t, err := c.task(ref)
+	if err != nil {
+		return nil, err
 	}
 	s, err := c.ops.Service(c.ctx, string(t.In()))
 	if err != nil && !ops.IsNotFound(err) {
-		return err
+		return nil, err
 	}
 	out, err := c.showTasks(control, serviceMap{s.ID: s.Service}, []swarmnet.Task{t.Task}, t.Endpoints)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return c.reply(http.StatusOK, out[0])
+	return &out[0], nil
 }
