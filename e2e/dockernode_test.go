@@ -53,6 +53,8 @@ func (d dockerNode) runs() {
 	d.tells("docker run --rm --privileged $I", "HostConfig.Privileged: swarmnet has no privileged containers")
 	d.tells("docker rm $(docker create --cpu-shares 7 $I)", "WARNING: HostConfig.CPUShares")
 	d.says("docker ps -aq", "")
+	d.says(`docker create --name twice $I sh -c 'echo >>/f; wc -l </f; exit 3' >/dev/null
+		docker start -a twice; docker start -a twice; echo $?; docker rm twice`, "1 2 3 twice")
 }
 
 func (d dockerNode) life() {
@@ -106,7 +108,7 @@ func (d dockerNode) readOnly() {
 	} {
 		d.tells(ro+"docker "+line, "role read-only")
 	}
-	d.tells(`curl -s -XPOST --unix-socket /run/swarmnet/docker-ro.sock 'http://d/containers/c/attach?stream=1&stdout=1'`,
+	d.tells(`curl -s -XPOST --unix-socket /run/swarmnet/docker-ro.sock http://d/containers/c/attach?stream=1`,
 		"role read-only")
 	if after := d.tells(state); after != before {
 		d.t.Errorf("refused requests have changed the node from %s to %s", before, after)

@@ -48,7 +48,7 @@ func (c *call) containerLogs(api nodeAPI, b box) error {
 	if err = cmp.Or(err, c.logQuery(&query)); err != nil {
 		return err
 	}
-	req := &pb.LogsRequest{Task: string(b.ID), Follow: query.GetFollow(), Tail: query.GetTail(), Since: query.GetSince()}
+	req := &pb.LogsRequest{Task: string(b.ID), Follow: query.Follow, Tail: query.Tail, Since: query.Since}
 	if !until.IsZero() {
 		req.Until = timestamppb.New(until)
 	}

@@ -113,7 +113,8 @@ func (c *call) createContainer(api nodeAPI) error {
 	for _, n := range notes {
 		warnings = append(warnings, n.Field+": "+n.Text)
 	}
-	return c.reply(http.StatusCreated, container.CreateResponse{ID: m.GetId(), Warnings: append([]string{}, warnings...)})
+	out := container.CreateResponse{ID: m.GetId(), Warnings: append([]string{}, warnings...)}
+	return c.reply(http.StatusCreated, out)
 }
 
 // nameTaken gives Docker's words to the refusal of a name.

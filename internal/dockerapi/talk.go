@@ -64,7 +64,7 @@ func (t talk) take(ctx context.Context, in io.Reader, watch *keyWatch) {
 	defer t.cancel()
 	send := func(data []byte) {
 		if t.stdin && len(data) > 0 {
-			_ = t.stream.Send(&pb.ExecRequest{Message: &pb.ExecRequest_Stdin{Stdin: data}}) // the process may have ended
+			_ = t.stream.Send(&pb.ExecRequest{Message: &pb.ExecRequest_Stdin{Stdin: data}}) // it may have ended
 		}
 	}
 	for buf := make([]byte, 32<<10); ; {
