@@ -31,16 +31,16 @@ func (s *localServer) Exec(stream execServer) error {
 	if start == nil {
 		return badRequest(errors.New("the first message of an exec says what to start"))
 	}
-	a, sb, err := s.execTarget(stream.Context(), start.GetRef())
-	if err != nil {
-		return err
-	}
 	result := &pb.ExecExit{Code: 126} // unless it starts
 	if start.GetPrepared() != "" {
 		if err := s.execs.begin(start.GetPrepared()); err != nil {
 			return err
 		}
 		defer s.execs.end(start.GetPrepared(), result)
+	}
+	a, sb, err := s.execTarget(stream.Context(), start.GetRef())
+	if err != nil {
+		return err
 	}
 	ends, err := openStdio(start)
 	if err != nil {

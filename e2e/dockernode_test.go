@@ -167,7 +167,9 @@ box = c.containers.run(image, ["sh", "-c", "echo up; exec sleep 1d"], detach=Tru
     environment={"A": "b"}, labels={"k": "v"}, ports={"80/tcp": 8000, "81/udp": None}, mem_limit="64m",
     volumes={"v": {"bind": "/v", "mode": "rw"}}, dns=["192.0.2.254"], restart_policy={"Name": "on-failure"})
 assert next(box.logs(stream=True, follow=True)) == b"up\n"
-assert box.attach(logs=True, stream=True).__next__() == b"up\n"
+for _ in range(20): # docker-py loses output that comes together with the headers
+    assert box.exec_run("echo a").output == b"a\n"
+    assert next(box.attach(logs=True, stream=True)) == b"up\n"
 net.connect(box, aliases=["other"])
 box.reload()
 assert box.status == "running" and box.ports["80/tcp"][0]["HostPort"] == "8000" and box.ports["81/udp"], box.attrs
@@ -192,5 +194,5 @@ func TestContainersLongByDockerPy(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
 	c.withWhoami("n1")
-	c.bash("n1", dockerAPI+"/usr/bin/python3 - "+whoamiImage+" <<'END'"+dockerPyContainers+"END")
+	c.bash("n1", dockerAPI+"timeout 300 /usr/bin/python3 - "+whoamiImage+" <<'END'"+dockerPyContainers+"END")
 }

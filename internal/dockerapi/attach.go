@@ -8,7 +8,10 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -77,7 +80,26 @@ func (c *call) hijack(contentType string) (conn net.Conn, in io.Reader, err erro
 		head = "101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp"
 	}
 	_, _ = fmt.Fprintf(conn, "HTTP/1.1 %s\r\nContent-Type: %s\r\n\r\n", head, contentType) // later writes fail, too
+	awaitRead(conn)
 	return conn, io.MultiReader(io.LimitReader(buffered, int64(buffered.Reader.Buffered())), conn), nil
+}
+
+// awaitRead waits for a few seconds at most until the client has read all that was written. docker-py loses output that
+// it reads together with the headers. TLS keeps the two apart by itself.
+func awaitRead(conn net.Conn) {
+	socket, ok := conn.(syscall.Conn)
+	if !ok {
+		return
+	}
+	raw, err := socket.SyscallConn()
+	for pause := 50 * time.Microsecond; err == nil && pause < 2*time.Second; pause *= 2 {
+		unread := 0
+		err = raw.Control(func(fd uintptr) { unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+		if unread == 0 {
+			return
+		}
+		time.Sleep(pause)
+	}
 }
 
 // hangUp ends the output, and gives the client time to close first. A close with unread input would reset the

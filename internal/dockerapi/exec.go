@@ -64,7 +64,14 @@ func (c *call) startExec(api nodeAPI) error {
 	if err != nil {
 		return c.execFailure(err)
 	}
+	if x.GetRunning() || x.GetExit() != nil {
+		return fail(http.StatusConflict, "exec %s has been started before", x.GetId())
+	}
 	start := x.GetStart()
+	b, err := c.findBox(api, start.GetRef())
+	if err = cmp.Or(err, b.mustRun()); err != nil {
+		return err
+	}
 	start.Size = cmp.Or(consoleSize(req.ConsoleSize), start.GetSize())
 	if req.Detach {
 		return c.detachExec(api, start)
@@ -74,16 +81,18 @@ func (c *call) startExec(api nodeAPI) error {
 	// The client says here whether it expects frames.
 	out := output{tty: req.Tty, stdout: !start.GetHideStdout(), stderr: !start.GetHideStderr()}
 	t := talk{output: out, cancel: cancel, stdin: start.GetInteractive()}
-	if t.stream, err = openTalk(ctx, api.Exec, start); err != nil {
-		return c.execFailure(err)
-	}
 	conn, in, err := c.hijack(t.contentType(c.minor))
 	if err != nil {
 		return err
 	}
 	defer hangUp(conn)
 	defer context.AfterFunc(c.ctx, func() { conn.Close() })()
+	// The command starts after the headers, so that a proxy does not join them with its output. See awaitRead.
 	t.w = conn
+	if t.stream, err = openTalk(ctx, api.Exec, start); err != nil {
+		_ = t.write(!t.tty, []byte(ops.Message(err)+"\r\n"))
+		return nil
+	}
 	t.run(ctx, in, nil)
 	return nil
 }
