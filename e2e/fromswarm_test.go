@@ -86,7 +86,8 @@ func upWithSwarm(t *testing.T) move {
 	m.do("n1", inSwarm+`docker network create -d overlay proxy
 		printf 'hush' | docker secret create password -; printf 'a=1' | docker config create settings -
 		for s in proxy shop db; do docker stack deploy -c $s.yml $s; done`)
-	m.until("n1", "docker service ls --format '{{.Name}} {{.Replicas}}'", "proxy_traefik 1/1", "shop_web 2/2", "db_main 1/1")
+	m.until("n1", "docker service ls --format '{{.Name}} {{.Replicas}}'",
+		"proxy_traefik 1/1", "shop_web 2/2", "db_main 1/1")
 	return m
 }
 
@@ -125,11 +126,30 @@ func (m move) formCluster() {
 	m.until("n2", "swarmnet doctor")
 }
 
+const inOldProxy = "docker exec $(docker ps -qf name=proxy_traefik) busybox "
+
+func (m move) moveProxy() {
+	m.follow("-c proxy-moving.yml", "n1")
+	for _, node := range []string{"n1", "n2"} {
+		m.until(lab.Outside, "swarmnet probe get http://"+lab.Addr(node).String()+":8080", "shop_web")
+	}
+	m.follow("nft -f", "n1", "n2")
+	m.until(lab.Outside, "swarmnet probe get http://192.0.2.2", "shop_web") // Swarm has no proxy there
+	m.until("n1", inOldProxy+"netstat -tn >open; ! grep '192.0.2.254.*ESTABLISHED' open")
+	m.follow("docker stack rm proxy", "n1")
+	for _, node := range []string{"n1", "n2"} {
+		m.until(node, "nft list set inet swarmnet_ingress published4", "tcp . 80,")
+	}
+	m.follow("nft delete", "n1", "n2")
+}
+
 func TestContainersLongMovingFromSwarm(t *testing.T) {
 	m := upWithSwarm(t)
 	const inOldDB = "docker exec $(docker ps -qf name=db_main) "
 	m.answeredBy(true, false)
 	m.do("n1", inOldDB+"sh -c 'echo rows >/data/table; chown 7 /data/table'")
+	// This stands for the two minutes that the page waits before it removes the old proxy.
+	m.do("n1", "echo 1 >/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_time_wait")
 	f := m.floodAll(80, "n1")
 	m.follow("stack config", "n1")
 	f.during("the cluster is formed", m.formCluster)
@@ -152,29 +172,26 @@ func TestContainersLongMovingFromSwarm(t *testing.T) {
 		m.do("n1", "swarmnet exec $(swarmnet ps -q -f name=db_main) -- sh -c 'stat -c %u /data/table; cat /data/table'",
 			"7\nrows")
 	})
-	f.during("the proxy's port changes over, back, and over again", func() {
-		m.follow("-c proxy-moving.yml", "n1")
-		m.published("n1", 8081, 2)
-		m.until(lab.Outside, "swarmnet probe get http://192.0.2.1:8080", "shop_web")
-		m.follow("nft -f", "n1", "n2")
-		m.until(lab.Outside, "swarmnet probe get http://192.0.2.2", "shop_web") // Swarm has no proxy there
-		m.follow("nft delete", "n1")
-		m.answeredBy(false, true)
+	f.during("the proxy moves", m.moveProxy)
+	f.during("the proxy moves back", func() {
 		m.follow("nft -f", "n1")
+		m.follow("-c proxy-moving.yml", "n1")
+		m.do("n1", inSwarm+"docker stack deploy -c proxy.yml proxy")
+		m.until("n1", inOldProxy+"wget -qO- http://127.0.0.1/json", "shop_web")
+		m.follow("nft delete", "n1")
+		m.until("n1", inOldProxy+"netstat -tn | grep 192.0.2.254")
 	})
-	f.during("the proxy moves", func() {
-		m.follow("docker stack rm proxy", "n1")
-		for _, node := range []string{"n1", "n2"} {
-			m.until(node, "nft list set inet swarmnet_ingress published4", "tcp . 80,")
-		}
-		m.follow("nft delete", "n1", "n2")
-	})
+	f.during("the proxy moves again", m.moveProxy)
 	f.during("the temporary ports go", func() { m.follow("docker stack rm shop-relay", "n1") })
 	f.during("Swarm and Docker end", func() {
 		m.follow("swarm leave", "n2", "n1")
 		m.stopDocker("n2")
 		m.stopDocker("n1")
 	})
+	f.b.stop() // a request that hangs is counted only at its timeout
+	if all := f.tallies(); all.Kept.Failed+all.New.Failed > 0 {
+		t.Errorf("requests have failed: %+v", all)
+	}
 	for _, b := range m.blocks {
 		if !m.ran[b.Line] {
 			t.Errorf("the block at line %d of the page has not run", b.Line)

@@ -76,6 +76,9 @@ func TestRelease(t *testing.T) {
 			tar -xf "$1.tar.gz" --strip-components 1
 			query "$1" '[%{FILEDIGESTS} %{BASENAMES}\n]' | grep "$(sha256sum swarmnet | tr -s ' ')"
 			dpkg-deb -x "$1.deb" deb; cmp swarmnet deb/usr/bin/swarmnet
+			for link in lib/cni/swarmnet-cni libexec/netavark/swarmnet-netavark; do
+				[ "$(readlink deb/usr/$link)" = /usr/bin/swarmnet ]
+			done
 			tar -xOf "$1.image.tar" --wildcards '*.tar.gz' | tar -xz; cmp swarmnet usr/bin/swarmnet`, name, arch, want.rpm)
 		f, err := elf.Open(filepath.Join(dir, program))
 		check(t, err)

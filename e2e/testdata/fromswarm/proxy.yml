@@ -5,6 +5,7 @@ services:
     user: "0"
     command:
       - --entrypoints.web.address=:80
+      - --entrypoints.web.transport.keepalivemaxtime=2s
       - --providers.swarm.exposedbydefault=false
       - --providers.swarm.refreshseconds=1
       - --global.checknewversion=false
