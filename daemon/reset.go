@@ -122,28 +122,18 @@ func Reset(ctx context.Context, cfg Config, o ResetOptions) (ResetResult, error)
 	return r, err
 }
 
-// dockerAPISockets returns the paths at which the daemon serves Docker's API.
-func dockerAPISockets(cfg Config) []string {
-	return []string{filepath.Join(cfg.RunDir, dockerSocketName), filepath.Join(cfg.RunDir, dockerROSocketName)}
-}
-
 // resetDocker removes the daemon's networks from Docker's engine.
 func resetDocker(ctx context.Context, cfg Config) error {
 	if cfg.DockerSocket == dockerOff {
 		return nil
-	}
-	engine, _ := os.Stat(cfg.DockerSocket)
-	for _, path := range dockerAPISockets(cfg) {
-		if own, _ := os.Stat(path); os.SameFile(own, engine) {
-			cfg.DockerSocket = "" // it is a link to ours, where a request would wait for the daemon
-		}
 	}
 	return docker.Reset(ctx, docker.Config{Socket: cfg.DockerSocket, PluginDir: docker.PluginDir})
 }
 
 // removeRunFiles removes the daemon's sockets, and the empty mount points that tasks of the host's main daemon need.
 func removeRunFiles(cfg Config) error {
-	for _, path := range append(dockerAPISockets(cfg), cfg.SocketPath) {
+	inRunDir := func(name string) string { return filepath.Join(cfg.RunDir, name) }
+	for _, path := range []string{cfg.SocketPath, inRunDir(dockerSocketName), inRunDir(dockerROSocketName)} {
 		if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
 			if err := os.Remove(path); err != nil {
 				return err

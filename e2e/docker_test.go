@@ -174,6 +174,8 @@ func TestE2EDockersSocketAsALinkToOurs(t *testing.T) {
 	c.do("n1", "ln -s /run/swarmnet/docker.sock /run/docker.sock")
 	c.until("n1", "cat "+filepath.Join(c.Dir(), "n1", "daemon.log"), "no engine of Docker to serve")
 	c.do("n1", "swarmnet doctor >found || true; grep -q daemon found; ! grep '^[a-zA-Z ]* docker ' found")
+	c.ok(c.Stop("n1", true))
+	c.do("n1", "swarmnet daemon reset >said; ! grep Docker said")
 }
 
 // The engine tells a container's labels only after its start.

@@ -69,7 +69,7 @@ func TestContainersLongOfDockerWithTwoGateways(t *testing.T) {
 func TestContainersLongOfDockerAsInASnap(t *testing.T) {
 	c := upWithLaterDocker(t, func(c engineLab) {
 		c.do("n2", `mkdir -p /run/systemd/system; echo '{}' >docker.json
-			[ ! -d /etc/docker ] || mount -t tmpfs none /etc/docker
+			for dir in /etc/docker /opt; do [ ! -d $dir ] || mount -t tmpfs none $dir; done # the engine writes there
 			setsid unshare --mount --propagation slave dockerd --config-file docker.json --data-root "$1/docker" \
 				--exec-root /run/snap.docker --pidfile /run/snap.docker/docker.pid --dns 192.0.2.254 \
 				>docker.log 2>&1 </dev/null &`)
