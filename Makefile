@@ -39,6 +39,7 @@ include deploy/release.mk
 build:
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/swarmnet ./cmd/swarmnet
 	ln -sf swarmnet $(BIN)/swarmnet-cni
+	ln -sf swarmnet $(BIN)/swarmnet-netavark
 
 demo: build
 	$(BIN)/swarmnet lab demo
@@ -134,16 +135,21 @@ traefik:
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
-e2e-databases: build $(RELEASE)
-	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker
-	SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
+e2e-databases: build $(RELEASE) traefik .cache/later-engines
+	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat
+	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
+
+# Docker 28 and Podman 5 of Debian 14.
+.cache/later-engines:
+	.ci/install debian-archive-keyring mmdebstrap
+	e2e/later-engines.sh forky $(CURDIR)/$@
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
 CONTAINERD := $(CURDIR)/.cache/containerd
 e2e-containerd2: build $(RELEASE) $(CONTAINERD)/stamp
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
-	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik' ./e2e $(REPORT)
+	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm' ./e2e $(REPORT)
 $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	cd tools/containerd && $(GO) build -tags no_btrfs,no_cri,no_devmapper,no_zfs -ldflags '-s -w' -o $(CONTAINERD)/ tool
 	touch $@
