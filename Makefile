@@ -136,7 +136,7 @@ traefik:
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
 e2e-databases: build $(RELEASE) traefik .cache/later-engines
-	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat
+	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
 
 # Docker 28 and Podman 5 of Debian 14.
@@ -149,7 +149,7 @@ CONTAINERD := $(CURDIR)/.cache/containerd
 e2e-containerd2: build $(RELEASE) $(CONTAINERD)/stamp
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
-	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm' ./e2e $(REPORT)
+	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm|^TestContainersLong(An|By|OfServices|AreFound)' ./e2e $(REPORT)
 $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	cd tools/containerd && $(GO) build -tags no_btrfs,no_cri,no_devmapper,no_zfs -ldflags '-s -w' -o $(CONTAINERD)/ tool
 	touch $@

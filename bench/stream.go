@@ -31,7 +31,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"lookup": lookupName,
 	"names":  askForNames,
 	"write":  writeLoad,
-	"deploy": timeStack,
+	"deploy": timeStack, "lists": timeLists,
 
 	"beacon":   beacon,
 	"arrivals": arrivals,

@@ -33,7 +33,7 @@ func upWithPeers(t *testing.T) engineLab {
 	t.Parallel()
 	c := engineLab{hosts(t, 1)}
 	c.withWhoami("n1")
-	c.startDocker("n1")
+	c.startDockerWith("n1", "") // Swarm refuses live-restore
 	c.do("n1", "docker load -i "+whoamiArchive(t))
 	return c
 }

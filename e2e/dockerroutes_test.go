@@ -78,7 +78,8 @@ func TestContainersOnEveryRouteOfDocker(t *testing.T) {
 		echo sesame | swarmnet secret create it -; echo sesame | swarmnet config create it -
 		swarmnet run -d --name it --network it -p 8000:80 -e KEY=sesame --image `+talker)
 	full, readOnly := s.engineSocket("docker.sock"), s.engineSocket("docker-ro.sock")
-	const spec = `{"Name":"it","EndpointSpec":{"Ports":[{"TargetPort":80}]},"TaskTemplate":{"Networks":[{"Target":"it"}],
+	const spec = `{"Name":"it","EndpointSpec":{"Ports":[{"TargetPort":80}]},"TaskTemplate":{
+		"Networks":[{"Target":"it"}],
 		"LogDriver":{"Name":"splunk","Options":{"token":"sesame"}},"ContainerSpec":{"Image":"` + talker + `",
 		"Env":["KEY=sesame","UNSET"],"Secrets":[{"SecretName":"it"}],"Configs":[{"ConfigName":"it"}]}}}`
 	full.gets(http.StatusCreated, "POST /services/create "+spec)
@@ -87,7 +88,8 @@ func TestContainersOnEveryRouteOfDocker(t *testing.T) {
 	token := s.run(0, "swarmnet cluster join-token -q worker")
 	hidden := []string{"sesame", "c2VzYW1l", token[:8], "SNKEY"}
 
-	const state = `swarmnet events --since 1h --until 0s | grep 'actor="local"'; swarmnet image ls -q; swarmnet volume ls`
+	const state = `swarmnet events --since 1h --until 0s | grep 'actor="local"'
+		swarmnet image ls -q; swarmnet volume ls`
 	before, api, served := s.run(0, state), readOpenAPI(t), 0
 	for _, pattern := range slices.Sorted(maps.Keys(api.Paths)) {
 		noun := strings.Split(pattern, "/")[1]
@@ -219,6 +221,6 @@ func (s stacks) rolesOverTLS() {
 	as("rob", "/services", "was revoked", "401")
 
 	s.awaitOutput("n1", "cat /run/audit.log", `"Revoked"`)
-	s.run(0, "cat /run/audit.log", `"From":"uid=0`, "admin:rob", "Control/RemoveService", "PermissionDenied", "admin:ann",
-		lab.Addr(lab.Outside).String(), "!sesame", "!c2VzYW1l")
+	s.run(0, "cat /run/audit.log", `"From":"uid=0`, "admin:rob", "Control/RemoveService", "PermissionDenied",
+		"admin:ann", lab.Addr(lab.Outside).String(), "!sesame", "!c2VzYW1l")
 }

@@ -81,7 +81,7 @@ func TestContainersOfDockersSwarmCommands(t *testing.T) {
 		parts.Wait()
 	})
 	if t.Failed() {
-		t.Fatal(u.run(0, "swarmnet service ls -q | xargs -r swarmnet service ps; swarmnet events --since 1h --until 0s"))
+		t.Fatal(u.run(0, "swarmnet service ls -q | xargs -r swarmnet service ps"))
 	}
 	u.members()
 	for _, noun := range strings.Fields("service stack node network secret config swarm") {
@@ -123,8 +123,8 @@ func (u swarmUser) services() {
 	u.docker(0, "docker service inspect --pretty web", "Replicas:\t2", talker+"@sha256:", "syslog", "Networks: front")
 	u.docker(0, `docker inspect -f '{{.Spec.Name}}' web $(docker service inspect web \
 		-f '{{range .Spec.TaskTemplate.ContainerSpec.Secrets}}{{.SecretID}}{{end}}')`, "web", "pw")
-	addrs := u.docker(0, `docker inspect -f '{{range .NetworksAttachments}}{{.Network.Spec.Name}} {{.Addresses}}{{end}}' \
-		$(docker service ps -q web)`)
+	addrs := u.docker(0, `docker inspect $(docker service ps -q web) \
+		-f '{{range .NetworksAttachments}}{{.Network.Spec.Name}} {{.Addresses}}{{end}}'`)
 	if !regexp.MustCompile(`^(front \[10\.77\.\d+\.\d+/24]\n?){2}$`).MatchString(addrs) {
 		u.t.Errorf("the tasks have %s, want one IPv4 address each", addrs)
 	}
@@ -263,7 +263,7 @@ func (u swarmUser) members() {
 	u.docker(1, "docker info -f '{{.Swarm.LocalNodeState}}'; docker node ls", "locked", "unlock")
 	u.docker(0, "echo "+key+" | docker swarm unlock")
 	u.dockerSoon("docker node ls", "Leader")
-	u.awaitOutput("n2", dockerAPI+"docker info -f '{{.Swarm.LocalNodeState}} {{.Swarm.ControlAvailable}}'", "active false")
+	u.awaitOutput("n2", dockerAPI+"docker info", "(?s)Swarm: active.*Is Manager: false")
 	u.onWorker("docker swarm leave", "left the swarm")
 	u.docker(0, "docker node rm -f n2; docker node ls", "!Down")
 }

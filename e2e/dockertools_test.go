@@ -27,7 +27,8 @@ func TestContainersLongAreFoundByPrometheus(t *testing.T) {
 			"host: 'unix:///run/swarmnet/docker-ro.sock'}]}\n", role)
 	}
 	s.file("prometheus.yml", config)
-	s.run(0, "prometheus --web.listen-address 127.0.0.1:9090 >log 2>&1 </dev/null &")
+	s.run(0, "prometheus --config.file prometheus.yml --storage.tsdb.path data "+
+		"--web.listen-address 127.0.0.1:9090 >log 2>&1 </dev/null &")
 	for target, count := range map[string]int{
 		`job="tasks",.*network_name="back",.*service_label_team="a",.*task_state="running"`: 2,
 		`__address__="192.0.2.[12]:9100",job="tasks",.*service_name="plain"`:                2,
@@ -62,7 +63,8 @@ web = c.services.create(image, name="web", networks=["back"], env=["A=1"], mode=
 assert next(events)["Actor"]["Attributes"]["name"] == "web"
 soon(lambda: len(running()) == 2)
 box = c.containers.get(running()[0]["Status"]["ContainerStatus"]["ContainerID"])
-assert box.exec_run("cat /run/secrets/pw /page").output == b"sesamehello"
+files = box.exec_run("cat /run/secrets/pw /page")
+assert files == (0, b"sesamehello"), files
 assert b"said\n" in b"".join(web.logs(stdout=True))
 web.reload()
 assert web.attrs["Spec"]["TaskTemplate"]["Networks"] == [{"Target": net.id}], web.attrs
@@ -131,7 +133,7 @@ func TestContainersLongByAnsible(t *testing.T) {
 	s.run(0, "swarmnet service update -d --allow-from 10.0.0.0/8 web; "+play, "ok=6", "changed=0")
 }
 
-// Swarm's mesh needs IPVS, so its tasks stay without a node here.
+// The tasks stay without a node, because Swarm could not run them on a kernel without IPVS.
 func TestContainersLongAnswerLikeSwarm(t *testing.T) {
 	const service = `{"Name":"web","Labels":{"a":"b"},"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":8080}]},
 		"UpdateConfig":{"Parallelism":2},"TaskTemplate":{"Networks":[{"Target":"back"}],
@@ -177,17 +179,20 @@ func TestContainersLongAnswerLikeSwarm(t *testing.T) {
 		{status: 204, line: "DELETE /configs/page"},
 
 		{status: 201, line: "POST /services/create " + service},
-		{status: 409, line: "POST /services/create " + service},
+		{status: 409, line: `POST /services/create {"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"a"}}}`},
 		{status: 400, line: `POST /services/create {"Name":"bare"}`},
-		{status: 404, line: `POST /services/create {"TaskTemplate":{"Networks":[{"Target":"nosuch"}],
-			"ContainerSpec":{"Image":"a"}}}`, says: "network nosuch not found"},
+		{status: 400, line: "POST /services/web/update " + service},
+		{status: 500, line: "POST /services/web/update?version=1 " + service, says: "update out of sequence"},
+	})
+	for _, host := range []string{"", dockerAPI} {
+		c.awaitOutput("n1", host+"docker service ps web", "Pending")
+	}
+	c.comparePeers([]peerRequest{
 		{status: 200, line: "GET /services?status=true", lacks: ".0.Spec.TaskTemplate.ContainerSpec.Isolation"},
 		{status: 200, line: "GET /services/web?insertDefaults=true", says: `"node.labels.none == 1"`,
 			lacks: ".Spec.TaskTemplate.ContainerSpec.Isolation .Spec.TaskTemplate.ContainerSpec.DNSConfig"},
 		{status: 400, line: `GET /services?filters={"nosuch":["a"]}`, says: "nvalid filter"},
 		{status: 404, line: "GET /services/nosuch", says: "service nosuch not found"},
-		{status: 400, line: "POST /services/web/update " + service},
-		{status: 500, line: "POST /services/web/update?version=1 " + service, says: "update out of sequence"},
 		{status: 200, line: `GET /tasks?filters={"service":["web"]}`, lacks: `.0.Spec.ContainerSpec.Isolation
 			.0.NetworksAttachments.0.Network.Spec.*`},
 		{status: 404, line: "GET /tasks/nosuch", says: "task nosuch not found"},

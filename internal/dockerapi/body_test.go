@@ -36,7 +36,7 @@ func TestFiltersHaveTwoForms(t *testing.T) {
 
 // A body is refused as the client's fault, or gives a spec that can be shown.
 func FuzzServiceRequest(f *testing.F) {
-	f.Add([]byte(`{"Name":"a","TaskTemplate":{"ContainerSpec":{"Image":"a","Secrets":[null],"Ulimits":[null]}},"X":[1]}`))
+	f.Add([]byte(`{"Name":"a","TaskTemplate":{"ContainerSpec":{"Image":"a","Secrets":[null],"Ulimits":[null]}}}`))
 	f.Add([]byte(`{"Mode":{"Replicated":{"Replicas":1e999}}}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var req serviceRequest

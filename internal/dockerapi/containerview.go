@@ -180,7 +180,7 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 	if command := slices.Concat(config.Entrypoint, config.Cmd); len(command) > 0 {
 		d.Path, d.Args = command[0], command[1:]
 	}
-	// A task and its container have one id, and `docker inspect` stops at the container. So that has the fields of both.
+	// A task and its container have one id, and `docker inspect` stops at the container. So it has the fields of both.
 	var task *swarm.Task
 	if b.Service != "" {
 		c.ctx = wire.AcceptOld(c.ctx)

@@ -146,11 +146,11 @@ func (r related) virtualIPs(vips []swarmnet.VIP) (out []swarm.EndpointVirtualIP)
 }
 
 func jobStatus(s swarmnet.Service) *swarm.JobStatus {
-	status := &swarm.JobStatus{JobIteration: swarm.Version{Index: s.Update.SpecVersion}, LastExecution: s.Update.Started}
-	if status.LastExecution.IsZero() {
-		status.LastExecution = s.Meta.CreatedAt
+	began := s.Update.Started
+	if began.IsZero() {
+		began = s.Meta.CreatedAt
 	}
-	return status
+	return &swarm.JobStatus{JobIteration: swarm.Version{Index: s.Update.SpecVersion}, LastExecution: began}
 }
 
 // updateStatus returns nil for a rollout that has stopped before the last change, because clients would take it for the

@@ -134,8 +134,9 @@ func (c *call) updateSwarm() error {
 	conn, err := c.conn()
 	if err == nil && !reflect.DeepEqual(spec, cluster.Spec) {
 		was, next := wire.ClusterSpecToProto(cluster.Spec), wire.ClusterSpecToProto(spec)
-		_, err = pb.NewControlClient(conn).UpdateCluster(c.ctx,
-			&pb.UpdateClusterRequest{Spec: next, Version: cluster.Meta.Updated, UpdateMask: wire.ChangedFields(was, next)})
+		_, err = pb.NewControlClient(conn).UpdateCluster(c.ctx, &pb.UpdateClusterRequest{
+			Spec: next, Version: cluster.Meta.Updated, UpdateMask: wire.ChangedFields(was, next),
+		})
 	}
 	if err == nil && c.flag("rotateWorkerToken") {
 		_, err = c.joinToken(pb.Role_ROLE_WORKER, true)

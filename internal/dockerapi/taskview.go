@@ -80,7 +80,8 @@ func networkOfTask(n swarmnet.Network) swarm.Network {
 	s := n.Spec
 	ipam := &swarm.IPAMOptions{Driver: swarm.Driver{Name: "default"}}
 	for _, sub := range n.Subnets {
-		ipam.Configs = append(ipam.Configs, swarm.IPAMConfig{Subnet: sub.Prefix, Range: sub.Range, Gateway: sub.Gateway})
+		ipam.Configs = append(ipam.Configs,
+			swarm.IPAMConfig{Subnet: sub.Prefix, Range: sub.Range, Gateway: sub.Gateway})
 	}
 	return swarm.Network{
 		ID: string(n.ID), Meta: meta(n.Meta), IPAMOptions: ipam,
