@@ -61,7 +61,7 @@ It refuses a manager without which the cluster would have no quorum.`,
 	fl.StringVar(&f.c.DataDir, "data-dir", "",
 		"directory for persistent state (default: that of the last daemon since boot, or /var/lib/swarmnet)")
 	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
-	fl.StringVar(&f.c.DockerSocket, "docker-socket", "auto", "socket of the Docker engine that the daemon serves, or off")
+	fl.StringVar(&f.c.DockerSocket, "docker-socket", "auto", "socket of the Docker engine, or off")
 	f.addPaths(fl)
 	addJSONFlag(cmd, &format)
 	return cmd

@@ -175,8 +175,8 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		conntrack, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate, rootCertificate,
-		managers, encryption, nodes, pathMTU,
+		conntrack, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate,
+		rootCertificate, managers, encryption, nodes, pathMTU,
 		ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {
 		out = append(out, check(f)...)

@@ -33,7 +33,8 @@ func TestE2EPluginForNetavark(t *testing.T) {
 	c.fails("n2", call("create", `{"name":"nowhere"}`), `{"error":"network \"nowhere\" not found`)
 	c.until("n2", call("create", `{"name":"app","id":"7"}`), `"id":"7"`, `"ipam_options":{"driver":"none"}`)
 	c.do("n2", "ip netns add a; setsid nsenter --net=/run/netns/a swarmnet whoami >/dev/null 2>&1 </dev/null &")
-	c.do("n2", call("setup /run/netns/a", netavarkRequest), `{"gateway":"10.7.0.1","ipnet":"10.7.0.77/24"}`, "127.0.0.11")
+	c.do("n2", call("setup /run/netns/a", netavarkRequest),
+		`{"gateway":"10.7.0.1","ipnet":"10.7.0.77/24"}`, "127.0.0.11")
 	c.named("10.7.0.77", "one", "pal", "web")
 	c.published("n2", 8085, 1)
 	for range 2 {

@@ -31,7 +31,8 @@ func TestOnlyASocketOfInitAloneIsAsleep(t *testing.T) {
 		socket := p.path("docker.sock")
 		err := errors.Join(write("docker.sock", ""), write("self/ns/net", ""), write("1/ns/net", ""),
 			write("self/net/unix", "Num RefCount Protocol Flags Type St Inode Path\n"+
-				"0: 2 0 00010000 0001 01 7 "+socket+"\n0: 3 0 00000000 0001 03 8 "+socket+"\n0: 3 0 00010000 0001 01 5\n"),
+				"0: 2 0 00010000 0001 01 7 "+socket+"\n"+
+				"0: 3 0 00000000 0001 03 8 "+socket+"\n0: 3 0 00010000 0001 01 5\n"),
 			os.Symlink(tc.init, p.path("1/fd/3")), os.Symlink(p.path(tc.net, "ns/net"), p.path("9/ns/net")))
 		if tc.engine != "" {
 			err = errors.Join(err, write("9/comm", "dockerd\n"), os.Symlink(tc.engine, p.path("9/fd/3")))
