@@ -66,7 +66,7 @@ func (c cluster) withTalker() {
 func TestContainersOfDockersSwarmCommands(t *testing.T) {
 	needContainers(t, "docker")
 	t.Parallel()
-	u := swarmUser{stacks{hosts(t, 2), t.TempDir()}, new(sync.Map)}
+	u := swarmUser{stacks{hosts(t, 2, "--docker-api-addr", ":2376"), t.TempDir()}, new(sync.Map)}
 	u.withTalker()
 	u.founding()
 	u.awaitContainerd("n1")
@@ -235,6 +235,9 @@ func (u swarmUser) objects() {
 	u.docker(0, "docker run -d --name box --network near "+talker+"; docker network connect mine box")
 	u.docker(0, "docker network inspect mine; docker network prune -f --filter label=l", `"Name": "box"`, "!Deleted")
 	u.docker(1, "docker network rm near", "box")
+	u.docker(0, `swarmnet cluster admin-cert --name ann -o ann; unset DOCKER_HOST; export NO_PROXY='*'
+		docker context create far --docker host=tcp://192.0.2.1:2376,ca=ann/ca.pem,cert=ann/cert.pem,key=ann/key.pem
+		echo typed | docker --context far exec -i box cat; docker --context far node ls`, "typed", "Leader")
 	u.docker(0, "docker network disconnect mine box; docker kill box; docker wait box; docker rm box")
 	u.dockerSoon("docker network prune -f --filter label=l >/dev/null; docker network ls -q -f label=l | wc -l", "0")
 	u.docker(0, "docker events --since 1h --until $(date +%s.%N) -f container=box", "container create",
