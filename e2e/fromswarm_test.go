@@ -188,7 +188,7 @@ func TestContainersLongMovingFromSwarm(t *testing.T) {
 		m.stopDocker("n2")
 		m.stopDocker("n1")
 	})
-	f.b.stop() // a request that hangs is counted only at its timeout
+	f.reach(f.tallies(), 2000) // at the rate of the flood, a request that hangs has then had its timeout
 	if all := f.tallies(); all.Kept.Failed+all.New.Failed > 0 {
 		t.Errorf("requests have failed: %+v", all)
 	}
