@@ -48,9 +48,10 @@ func timeLists(ctx context.Context, _ []string, out io.Writer) error {
 	}
 	defer c.Close()
 	ours := ops.Client{Dial: func(context.Context) (grpc.ClientConnInterface, error) { return c.Conn, nil }}
-	docker := http.Client{Transport: &http.Transport{Dial: func(_, _ string) (net.Conn, error) {
+	dial := func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial("unix", "/run/swarmnet/docker.sock")
-	}}}
+	}
+	docker := http.Client{Transport: &http.Transport{DialContext: dial}}
 	ask := func(method, path, body string) ([]byte, error) {
 		req, _ := http.NewRequestWithContext(ctx, method, "http://docker"+path, strings.NewReader(body))
 		resp, err := docker.Do(req)

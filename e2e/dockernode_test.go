@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// dockerAPI begins a script for c.bash, in which the docker CLI and other clients use the node's own daemon.
+const dockerAPI = "export DOCKER_HOST=unix:///run/swarmnet/docker.sock DOCKER_CONFIG=/run/docker-config; "
+
 // dockerNode types command lines for the docker CLI on n1. $I is the image with whoami, and $APP that of appOf.
 type dockerNode struct{ page }
 

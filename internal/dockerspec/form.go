@@ -34,9 +34,8 @@ func Form(d swarm.ServiceSpec, s swarmnet.ServiceSpec) string {
 	if c := d.TaskTemplate.ContainerSpec; c != nil {
 		d.TaskTemplate.ContainerSpec = new(*c)
 	}
-	noID := func(swarmnet.SecretKind, string) string { return "" }
-	SetSecretIDs(d.TaskTemplate, noID)
-	SetSecretIDs(ours.TaskTemplate, noID)
+	mask(d.TaskTemplate)
+	mask(ours.TaskTemplate)
 	var form []spelling
 	size := 0
 	differences(reflect.ValueOf(ours), reflect.ValueOf(d), "", func(sp spelling) {
@@ -48,6 +47,25 @@ func Form(d swarm.ServiceSpec, s swarmnet.ServiceSpec) string {
 		return ""
 	}
 	return string(encoded(reflect.ValueOf(form)))
+}
+
+// mask removes what no form may have: the versions of secrets, which the managers change, and the values of variables.
+func mask(d swarm.TaskSpec) {
+	SetSecretIDs(d, func(swarmnet.SecretKind, string) string { return "" })
+	if c := d.ContainerSpec; c != nil {
+		c.Env = each(c.Env, func(e string) string { return strings.SplitAfterN(e, "=", 2)[0] })
+	}
+}
+
+// unmask undoes mask with the values of t.
+func unmask(d swarm.TaskSpec, t swarmnet.TaskSpec) {
+	SetSecretIDs(d, Versions(t))
+	env, values := value(d.ContainerSpec).Env, t.Env
+	for i, e := range env {
+		if len(values) > 0 && strings.HasSuffix(e, "=") {
+			env[i], values = values[0], values[1:]
+		}
+	}
 }
 
 func differences(ours, written reflect.Value, path string, report func(spelling)) {
@@ -84,7 +102,7 @@ func spelled(s swarmnet.ServiceSpec, defaults bool) swarm.ServiceSpec {
 	if s.DockerForm == "" || json.Unmarshal([]byte(s.DockerForm), &form) != nil {
 		return d
 	}
-	SetSecretIDs(d.TaskTemplate, func(swarmnet.SecretKind, string) string { return "" })
+	mask(d.TaskTemplate)
 	for _, sp := range form {
 		v, ok := field(reflect.ValueOf(&d), sp.Path)
 		if !ok || crc32.ChecksumIEEE(encoded(v)) != sp.Ours {
@@ -95,7 +113,7 @@ func spelled(s swarmnet.ServiceSpec, defaults bool) swarm.ServiceSpec {
 			v.Set(written.Elem())
 		}
 	}
-	SetSecretIDs(d.TaskTemplate, Versions(s.Task))
+	unmask(d.TaskTemplate, s.Task)
 	return d
 }
 

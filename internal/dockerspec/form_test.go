@@ -33,6 +33,9 @@ func stored(t *testing.T, d swarm.ServiceSpec) swarmnet.ServiceSpec {
 func TestClientsReadWhatTheyWrote(t *testing.T) {
 	d := docker(t, unusual)
 	s := stored(t, d)
+	if strings.Contains(s.DockerForm, "A=1") {
+		t.Errorf("the form has the value of a variable: %s", s.DockerForm)
+	}
 	s.Task.Secrets[0].Version, d.TaskTemplate.ContainerSpec.Secrets[0].SecretID = "v2", "v2" // the managers' choice
 	if got := ToDocker(s); !reflect.DeepEqual(got, d) {
 		t.Errorf("got\n%s, want\n%s", encoded(reflect.ValueOf(got)), encoded(reflect.ValueOf(d)))
@@ -49,7 +52,7 @@ func TestClientsReadWhatTheyWrote(t *testing.T) {
 
 func TestALaterChangeWinsOverTheForm(t *testing.T) {
 	s := stored(t, docker(t, unusual))
-	s.Task.Container.Image, s.Task.Env, s.Update.Delay = "nginx:2", []string{"A=2"}, time.Second
+	s.Task.Container.Image, s.Task.Env, s.Update.Delay = "nginx:2", []string{"B=2"}, time.Second
 	d := ToDocker(s)
 	if c := d.TaskTemplate.ContainerSpec; c.Image != "nginx:2" || !reflect.DeepEqual(c.Env, s.Task.Env) ||
 		value(d.UpdateConfig).Delay != time.Second || d.RollbackConfig != nil {
@@ -62,7 +65,7 @@ func TestTheFormStaysSmall(t *testing.T) {
 		t.Errorf("our own spelling has the form %s", form)
 	}
 	d := docker(t, unusual)
-	d.TaskTemplate.ContainerSpec.Env[0] = "A=" + strings.Repeat("a", maxForm)
+	d.TaskTemplate.ContainerSpec.Env[1] = strings.Repeat("A", maxForm)
 	if s := stored(t, d); len(s.DockerForm) > maxForm || ToDocker(s).TaskTemplate.LogDriver == nil {
 		t.Errorf("the form has %d bytes: %.300s", len(s.DockerForm), s.DockerForm)
 	}
