@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -34,9 +35,7 @@ func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) e
 	case since == 0:
 		since = now
 	}
-	if err := stream.SendHeader(nil); err != nil { // tells the client that it misses no later event
-		return err
-	}
+	_ = grpc.SendHeader(ctx, nil) // tells the client that it misses no later event
 	var until time.Time
 	if req.GetUntil() != nil {
 		until = req.GetUntil().AsTime()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -66,9 +67,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	if only.ID != "" && only.In() != service.ID {
 		return status.Errorf(codes.InvalidArgument, "task %s does not belong to service %s", only.Name(), service.Spec.Name)
 	}
-	if err := stream.SendHeader(nil); err != nil { // tells the client that the request is accepted
-		return err
-	}
+	_ = grpc.SendHeader(stream.Context(), nil) // tells the client that the request is accepted
 	ask, done := s.b.NodeLogs()
 	defer done()
 	c := &logsCall{s: s, req: req, ask: ask, slots: make(chan struct{}, logsAtOnce), stream: stream, failed: map[swarmnet.NodeID]bool{}}
