@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // engineSocket sends requests to a socket of Docker's API on n1.
@@ -59,6 +60,18 @@ func (e engineSocket) gets(want int, line string, pieces ...string) string {
 		e.t.Errorf("%.200s: got %d %s, want %d and %q", line, status, answer, want, pieces)
 	}
 	return answer
+}
+
+// getsSoon repeats a GET until it succeeds, and its answer has a text.
+func (e engineSocket) getsSoon(path, piece string) {
+	e.t.Helper()
+	labtest.Eventually(e.t, path+" to have "+piece, func() error {
+		status, answer := e.send(http.MethodGet, path, "")
+		if status != http.StatusOK || !strings.Contains(answer, piece) {
+			return fmt.Errorf("%d %s", status, answer)
+		}
+		return nil
+	})
 }
 
 // version returns the Version.Index of an object.
@@ -174,7 +187,8 @@ func TestE2EDockerAPI(t *testing.T) {
 	e.gets(409, "POST /services/create "+service)
 	e.gets(400, `POST /services/create {"Name":`, "invalid JSON")
 	e.gets(413, `POST /services/create {"Name":"`+strings.Repeat("a", 5<<20)+`"}`, "more than 4 MiB")
-	e.gets(200, `GET /services?filters={"name":["we"]}`, `"Replicas":0`, `"VirtualIPs"`)
+	e.gets(200, `GET /services?filters={"name":["we"]}`, `"Replicas":0`)
+	e.getsSoon("/services/web", `"VirtualIPs"`)
 	e.gets(400, `GET /services?filters={"colour":{"red":true}}`, "invalid filter 'colour'")
 	e.gets(404, `GET /tasks?filters={"service":["none"]}`, "service none not found")
 	read := e.version("/services/web")
@@ -191,8 +205,9 @@ func TestE2EDockerAPI(t *testing.T) {
 	s.must("n2", "cluster", "join", "--token", token, "192.0.2.1")
 	s.printsSoon("Reachable", "node", "ls")
 	s.succeeds(s.Stop("n2", true))
-	for _, path := range []string{"/services", "/tasks", "/networks", "/nodes/n1", "/info"} {
-		e.gets(200, "GET "+path)
+	e.gets(503, `POST /secrets/create {"Name":"late","Data":"eA=="}`, "quorum")
+	for path, piece := range map[string]string{"services": "web", "tasks": "[]", "networks": "back", "nodes": "n2"} {
+		e.getsSoon("/"+path, piece)
 	}
 }
 

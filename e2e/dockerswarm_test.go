@@ -153,9 +153,10 @@ func (u swarmUser) rollouts() {
 	u.dockerSoon(state, "completed [V=2]")
 	// The status of that update must not end the wait for this change.
 	u.docker(0, "docker service scale roll=3; docker service ls -f name=roll;"+state, "3/3", "!completed")
-	u.docker(0, "docker service scale roll=1; docker service update --env-add V=3 roll; docker service rollback roll")
+	u.docker(0, "docker service scale roll=1; docker service update --env-add V=3 roll; docker service rollback -d roll")
 	u.dockerSoon(state, "rollback_completed [V=2]")
 	u.docker(1, "docker service update --entrypoint /missing roll", "update paused")
+	u.docker(0, "docker service scale roll=0", "converged")
 	u.docker(0, "docker service create --name once --mode replicated-job --replicas 2 "+talker+" true", "2 out of 2")
 	u.docker(0, "docker service update --force once; docker service ls -f name=once", "(2/2 completed)")
 	u.docker(0, "docker service ps once -f desired-state=complete | grep -c 'Complete  *Complete'", "4")
