@@ -149,7 +149,7 @@ CONTAINERD := $(CURDIR)/.cache/containerd
 e2e-containerd2: build $(RELEASE) $(CONTAINERD)/stamp
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
-	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm|^TestContainersLong(An|By|OfServices|AreFound)' ./e2e $(REPORT)
+	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm|^TestContainersLong(An|By|OfServices|OfPublic|AreFound)' ./e2e $(REPORT)
 $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	cd tools/containerd && $(GO) build -tags no_btrfs,no_cri,no_devmapper,no_zfs -ldflags '-s -w' -o $(CONTAINERD)/ tool
 	touch $@

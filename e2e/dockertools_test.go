@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 )
 
@@ -42,6 +43,20 @@ for t in json.load(sys.stdin)["data"]["activeTargets"]:
     print(",".join("%s=\"%s\"" % (k, labels[k]) for k in ["__address__", "job"] + sorted(labels)))
 ' | grep -c '`+target+"'", fmt.Sprint("^", count, "$"))
 	}
+}
+
+// Two files are left out: Docker passes over keys of the one, and the other has an option that only it knows.
+func TestContainersLongOfPublicFilesByBothDeploys(t *testing.T) {
+	needContainers(t, "docker")
+	t.Parallel()
+	dir, _ := filepath.Abs("../internal/compose/testdata/public")
+	stacks{managerWithWorkers(t, 0), t.TempDir()}.run(0, dockerAPI+`n=0
+		swarmnet network create -d overlay proxy; echo a | swarmnet secret create token -
+		for file in $(grep -L '^#> refused' `+dir+`/*.yml | grep -v -e hardened -e robot); do
+			deploy="stack deploy --detach --resolve-image never -c $file p$((n += 1))"
+			docker $deploy; docker $deploy
+			swarmnet $deploy | grep 'is unchanged'
+		done`, "stack p13 is unchanged")
 }
 
 const dockerPySwarm = `
