@@ -247,8 +247,8 @@ func (u swarmUser) objects() {
 
 func (u swarmUser) members() {
 	u.docker(0, "docker node ls; docker node inspect --pretty self", "n1", "Ready", "Leader", "CPUs:")
-	u.docker(0, "docker node update --label-add zone=a --availability drain n2; docker node ls -f node.label=zone=a",
-		"n2", "Drain", "!n1")
+	u.docker(0, "docker node update --label-add zone=a --availability drain n2")
+	u.docker(0, "docker node ls -f node.label=zone=a --format '{{.Hostname}} {{.Availability}}'", "n2 Drain", "!n1")
 	u.docker(0, "docker node ps self", "DESIRED STATE")
 	u.docker(0, "docker node promote n2")
 	u.dockerSoon("docker node ls -f role=manager", "Reachable")

@@ -68,7 +68,7 @@ func TestContainersLongRealImages(t *testing.T) {
 			dir+"/lib/dict_snowball.so", "/usr/share/postgresql/"+filepath.Base(dir)), "n1")
 		p.types("n1", "volume create pg")
 		p.types("n1", create+"pg -v pg:/data --shm-size 128m --image localhost/postgres:1")
-		p.gives("exec $(swarmnet ps -q -f name=pg) "+dir+"/bin/psql -h /tmp -At postgres -c 'select 42'", "42")
+		p.gives("exec $(swarmnet ps -q -f name=^pg) "+dir+"/bin/psql -h /tmp -At postgres -c 'select 42'", "42")
 	})
 }
 

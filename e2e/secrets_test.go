@@ -37,7 +37,7 @@ swarmnet cluster backup backup; swarmnet cluster admin-cert -o admin
 	c.scriptSays("n1", "cat "+audit, "Backup")
 	for _, n := range []string{"n1", "n2"} {
 		node := filepath.Join(c.Dir(), n)
-		c.scriptSays(n, "swarmnet exec $(swarmnet ps -q -f name=web) env", "planted-in-service")
+		c.scriptSays(n, "swarmnet exec $(swarmnet ps -q -f name=^web) env", "planted-in-service")
 		c.scriptSays(n, "head -n 1 "+node+"/data/agent/assignments", "assignments 3")
 		for _, s := range []struct{ what, files, secrets, public string }{
 			{"the process list", "/proc/[0-9]*/cmdline", "all", "8640[1]"},
