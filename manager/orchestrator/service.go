@@ -105,6 +105,9 @@ func slotsOf(tasks iter.Seq[swarmnet.Task]) []*slot {
 			sl = out[len(out)-1]
 		default:
 			sl = &slot{number: t.Slot}
+			if len(out) > 0 { // slots mostly have equally many tasks, and growing a list of tasks leaves much garbage
+				sl.tasks = make([]swarmnet.Task, 0, len(out[len(out)-1].tasks))
+			}
 			out = append(out, sl)
 		}
 		sl.tasks = append(sl.tasks, t)

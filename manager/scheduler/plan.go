@@ -87,7 +87,7 @@ func (p *planner) group(t swarmnet.Task) *group {
 			g.match = append(g.match, n)
 		}
 	}
-	tasks := slices.Collect(p.d.View().TasksByService(t.Service))
+	tasks := p.d.View().TasksByService(t.Service)
 	g.failures = failures(tasks, t.SpecVersion, p.d.Now())
 	if t.Spec.Pinned() {
 		g.homes = map[swarmnet.NodeID]uint32{}
@@ -97,25 +97,28 @@ func (p *planner) group(t swarmnet.Task) *group {
 		}
 		return g
 	}
-	for i, o := range tasks {
-		if o.Wanted() && o.Node != "" && !p.d.View().Lost(o) && !leaves(tasks[i:]) {
-			g.load.Add(o.Node, 1)
+	var slot []swarmnet.Task // its wanted tasks; a copy of all tasks could take more memory than the state
+	for o := range tasks {
+		if len(slot) > 0 && (o.Slot != slot[0].Slot || o.Slot == 0) {
+			p.count(g, slot)
+			slot = slot[:0]
+		}
+		if o.Wanted() {
+			slot = append(slot, o)
 		}
 	}
+	p.count(g, slot)
 	return g
 }
 
-// leaves reports whether the first task has a successor among the others, which follow it by slot and age.
-func leaves(tasks []swarmnet.Task) bool {
-	for _, t := range tasks[1:] {
-		if t.Slot != tasks[0].Slot || t.Slot == 0 {
-			break
-		}
-		if t.Wanted() && t.Succeeds(tasks[0]) {
-			return true
+// count adds the tasks of one slot to the load of their nodes, unless a later one succeeds them.
+func (p *planner) count(g *group, slot []swarmnet.Task) {
+	for i, o := range slot {
+		leaves := slices.ContainsFunc(slot[i+1:], func(t swarmnet.Task) bool { return t.Succeeds(o) })
+		if o.Node != "" && !p.d.View().Lost(o) && !leaves {
+			g.load.Add(o.Node, 1)
 		}
 	}
-	return false
 }
 
 // place assigns a task to the zone and node with the fewest tasks of the same service. Among several, it takes the
