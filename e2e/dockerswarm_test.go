@@ -153,7 +153,8 @@ func (u swarmUser) rollouts() {
 	u.dockerSoon(state, "completed [V=2]")
 	// The status of that update must not end the wait for this change.
 	u.docker(0, "docker service scale roll=3; docker service ls -f name=roll;"+state, "3/3", "!completed")
-	u.docker(0, "docker service scale roll=1; docker service update --env-add V=3 roll; docker service rollback -d roll")
+	u.docker(0, "docker service scale roll=1; docker service update --env-add V=3 roll")
+	u.docker(0, "docker service rollback -d roll")
 	u.dockerSoon(state, "rollback_completed [V=2]")
 	u.docker(1, "docker service update --entrypoint /missing roll", "update paused")
 	u.docker(0, "docker service scale roll=0", "converged")
