@@ -78,7 +78,7 @@ func (d dockerNode) life() {
 		docker network disconnect two c; docker network rm two`, "10.9.0.9 16 two")
 	d.says("docker rename c d; docker restart d; docker kill d; docker wait d", "d d 137")
 	d.tells("docker kill d; docker exec c true; docker pause d", "not running", "No such container: c", "kill -s STOP")
-	d.says("docker start d; docker stop -t 0 d; docker ps -a -f exited=137 --format '{{.Names}}'", "d d d")
+	d.says("docker ps -a -f exited=137 --format '{{.Names}}'; docker start d; docker stop d", "d d d")
 	d.says("docker container prune -f --filter label=other; docker ps -aq | wc -l", "Total reclaimed space: 0B 1")
 	d.tells("docker container prune -f", "Deleted Containers")
 }

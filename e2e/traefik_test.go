@@ -59,15 +59,16 @@ func TestContainersBehindTraefik(t *testing.T) {
 	s.file("spread.yml", "services: {shop: &one {deploy: {placement: {max_replicas_per_node: 1}}}, blog: *one}")
 	s.run(0, deployExample+"-c spread.yml edge", "swarmnet's read-only socket", "stack edge is deployed")
 	s.startsNoTask("edge", deployExample+"-c spread.yml edge")
-	const pages = "for p in shop blog; do for i in 1 2 3; do busybox wget -qO- http://192.0.2.2:8000/$p/; done; done"
+	// Traefik's order may differ in each round. Six requests have a whole round, wherever they begin.
+	const pages = "for p in shop blog; do for i in {1..6}; do busybox wget -qO- http://192.0.2.2:8000/$p/; done; done"
 	const first = "blog 1 on n1 blog 1 on n2 blog 1 on n3 shop 1 on n1 shop 1 on n2 shop 1 on n3"
-	s.soon(pages+" | sort | xargs", first)
+	s.soon(pages+" | sort -u | xargs", first)
 
 	proxy := s.run(0, "swarmnet service ps -q edge_proxy")
 	s.succeeds(s.Stop("n1", true))
 	s.startDaemon("n1")
 	s.soon("swarmnet node ls | grep -ci ready", "3")
-	s.soon(pages+" | sort | xargs", first)
+	s.soon(pages+" | sort -u | xargs", first)
 
 	s.file("ask.sh", askTraefik)
 	s.run(0, "setsid -f bash ask.sh &>/dev/null; until [ -s answers ]; do sleep 0.1; done")
