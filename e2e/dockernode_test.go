@@ -79,6 +79,10 @@ func (d dockerNode) life() {
 	d.says("docker rename c d; docker restart d; docker kill d; docker wait d", "d d 137")
 	d.tells("docker kill d; docker exec c true; docker pause d", "not running", "No such container: c", "kill -s STOP")
 	d.says("docker ps -a -f exited=137 --format '{{.Names}}'; docker start d; docker stop d", "d d d")
+	// Debian's CLI has no flag for the signal.
+	d.says(`docker start d
+		curl -s -XPOST --unix-socket /run/swarmnet/docker.sock 'http://d/containers/d/stop?signal=KILL'
+		docker ps -a -f exited=137 --format '{{.Names}}'`, "d d")
 	d.says("docker container prune -f --filter label=other; docker ps -aq | wc -l", "Total reclaimed space: 0B 1")
 	d.tells("docker container prune -f", "Deleted Containers")
 }
