@@ -57,7 +57,7 @@ func imagesToProto(all ...containerd.Image) (out []*pb.Image) {
 	return out
 }
 
-// imageConfig leaves out the history of the build, whose arguments may be secret.
+// imageConfig leaves out the history of the build, because that may have secret arguments.
 func imageConfig(im containerd.Image) *pb.ImageConfig {
 	c, on := im.Config.Config, im.Config.Platform
 	m := &pb.ImageConfig{

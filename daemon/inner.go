@@ -22,8 +22,8 @@ import (
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
-// innerAPI is the gRPC API for this process, which calls it for others. Each call names its caller, whose rights it
-// gets. The server has no socket, so nobody else can claim to be a caller.
+// innerAPI is a gRPC server within the daemon, for requests to Docker's API. Each call names the HTTP client, and has
+// that client's rights. The server has no socket, so no other process can name a client.
 type innerAPI struct {
 	d      *daemon
 	start  sync.Once
