@@ -94,6 +94,7 @@ func TestKernelSourcePortIsGained(t *testing.T) {
 }
 
 // registers sends from port 5060 of a sandbox until the peer, which only accepts that port, has got a datagram.
+// More of them may follow, so each has the form of a late reply, which the peer's next request skips.
 func registers(t *testing.T, box *kerneltest.NS, peer net.Conn) {
 	t.Helper()
 	conn, err := dial(box, "udp", ":5060", peer.LocalAddr().String())
@@ -102,7 +103,7 @@ func registers(t *testing.T, box *kerneltest.NS, peer net.Conn) {
 	}
 	defer conn.Close()
 	testwait.Until(t, "a datagram arrives", func() bool {
-		_, _ = conn.Write([]byte("register"))
+		_, _ = fmt.Fprintln(conn, "old", conn.LocalAddr(), "register")
 		_ = peer.SetReadDeadline(time.Now().Add(askAgain))
 		_, err := peer.Read(make([]byte, 64))
 		return err == nil
