@@ -229,10 +229,13 @@ func TestE2EHostStack(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
 	c.must("n1", "run", "-d", "--name", "web", "--network", "host", "--", "swarmnet", "whoami")
-	own := decode[probe.Stack](t, c.must("n1", "probe", "stack"))
-	if got := c.stack("web"); fmt.Sprint(got) != fmt.Sprint(own) {
-		t.Errorf("on the host's stack %+v, want the host's %+v", got, own)
-	}
+	labtest.Eventually(t, "the host's stack", func() error { // the daemon may make its uplink between the two looks
+		own := decode[probe.Stack](t, c.must("n1", "probe", "stack"))
+		if got := c.stack("web"); fmt.Sprint(got) != fmt.Sprint(own) {
+			return fmt.Errorf("the sandbox has %+v, want the host's %+v", got, own)
+		}
+		return nil
+	})
 	if got := c.must("n1", "inspect", "--format", "{{len .Endpoints}}", "web"); got != "0" {
 		t.Errorf("it has %s endpoints", got)
 	}
