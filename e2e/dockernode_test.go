@@ -76,8 +76,10 @@ func (d dockerNode) life() {
 	d.says(`docker network create --subnet 10.9.0.0/24 two >/dev/null; docker network connect --ip 10.9.0.9 two c
 		docker inspect -f '{{.NetworkSettings.Networks.two.IPAddress}} {{.NetworkSettings.IPPrefixLen}}' c
 		docker network disconnect two c; docker network rm two`, "10.9.0.9 16 two")
-	d.says("docker rename c d; docker restart d; docker kill d; docker wait d", "d d 137")
-	d.tells("docker kill d; docker exec c true; docker pause d", "not running", "No such container: c", "kill -s STOP")
+	// An id may begin with c, but never with old.
+	d.says("docker rename c old; docker rename old d; docker restart d; docker kill d; docker wait d", "d d 137")
+	d.tells("docker kill d; docker exec old true; docker pause d",
+		"not running", "No such container: old", "kill -s STOP")
 	d.says("docker ps -a -f exited=137 --format '{{.Names}}'; docker start d; docker stop d", "d d d")
 	// Debian's CLI has no flag for the signal.
 	d.says(`docker start d
