@@ -46,34 +46,38 @@ func (c *call) containerTop(api nodeAPI, b box) error {
 }
 
 // containerStats sends a reading each second. A single one takes that long, too, because it has the one before.
+// Its headers wait for it, because the docker CLI gives up on a reading two seconds after them.
 func (c *call) containerStats(api nodeAPI, b box) error {
 	endless := c.query("stream") == "" || c.flag("stream")
 	now, err := c.readStats(api, b)
+	if err == nil && !endless && !c.flag("one-shot") {
+		now, err = c.nextStats(api, b, now)
+	}
 	if err != nil {
 		return err
 	}
-	if !endless && c.flag("one-shot") {
+	if !endless {
 		return c.reply(http.StatusOK, now)
 	}
-	out := json.NewEncoder(c.stream("application/json"))
-	for {
-		if endless && out.Encode(now) != nil {
-			return nil
-		}
-		select {
-		case <-c.ctx.Done():
-		case <-time.After(time.Second):
-		}
-		last := now
-		if now, err = c.readStats(api, b); ops.IsNotFound(err) {
+	for out := json.NewEncoder(c.stream("application/json")); out.Encode(now) == nil; {
+		if now, err = c.nextStats(api, b, now); ops.IsNotFound(err) {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		if now.PreRead, now.PreCPUStats = last.Read, last.CPUStats; !endless {
-			return out.Encode(now)
-		}
 	}
+	return nil
+}
+
+// nextStats returns the reading a second after last.
+func (c *call) nextStats(api nodeAPI, b box, last container.StatsResponse) (container.StatsResponse, error) {
+	select {
+	case <-c.ctx.Done():
+	case <-time.After(time.Second):
+	}
+	now, err := c.readStats(api, b)
+	now.PreRead, now.PreCPUStats = last.Read, last.CPUStats
+	return now, err
 }
 
 // readStats returns no figures for a container that does not run.
