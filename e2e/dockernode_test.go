@@ -93,7 +93,7 @@ func (d dockerNode) terminals() {
 	d.tells("docker run -dit --name term $I sh")
 	env := "env " + strings.Trim(strings.TrimPrefix(dockerAPI, "export"), "; ") + " docker "
 	for _, line := range []string{"run --rm -it " + whoamiImage + " sh", "exec -it term sh", "attach term"} {
-		d.typesOnTerminal(env + line)
+		d.typesOnTerminal(env+line, true) // the CLI handles SIGWINCH only after the answer to its first resize
 	}
 	d.says("docker rm -f term", "term")
 }

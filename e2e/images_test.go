@@ -187,13 +187,14 @@ func (p page) containerCommands() {
 func (p page) containerTerminals() {
 	p.types("n1", "run -dit --name term "+inWhoami+" sh")
 	for _, line := range []string{"run --rm -it " + inWhoami + " sh", "exec -it term sh", "attach term"} {
-		p.typesOnTerminal("swarmnet " + line)
+		p.typesOnTerminal("swarmnet "+line, false)
 	}
 	p.types("n1", "rm -f term")
 }
 
 // typesOnTerminal checks that a shell follows the size of a terminal, gets Ctrl-C, and passes on its exit status.
-func (p page) typesOnTerminal(line string) {
+// If the client may miss a SIGWINCH, it gets more.
+func (p page) typesOnTerminal(line string, missesSignals bool) {
 	master, tty, err := process.OpenTerminal()
 	if err != nil {
 		p.t.Fatal(err)
@@ -207,9 +208,12 @@ func (p page) typesOnTerminal(line string) {
 	}
 	screen, signals, ended := &background{}, make(chan os.Signal, 1), make(chan int, 1)
 	go io.Copy(screen, master)
-	until := func(keys, want string) {
+	until := func(keys, want string, signal bool) {
 		labtest.Eventually(p.t, line+" to show "+want, func() error {
 			if text := screen.text(); !strings.Contains(text, want) {
+				if signal && len(signals) == 0 {
+					signals <- syscall.SIGWINCH
+				}
 				master.WriteString(keys)
 				return fmt.Errorf("%q", text[max(0, len(text)-300):])
 			}
@@ -223,12 +227,12 @@ func (p page) typesOnTerminal(line string) {
 		})
 		ended <- code
 	}()
-	until("stty size\n", "31 99\r\n")
+	until("stty size\n", "31 99\r\n", false)
 	resize(42)
 	signals <- syscall.SIGWINCH
-	until("stty size\n", "42 99\r\n")
+	until("stty size\n", "42 99\r\n", missesSignals)
 	master.WriteString(`exec sh -c 'trap "exit 5" INT; echo $((6*111)); while :; do sleep 0.1; done'` + "\n")
-	until("", "666")
+	until("", "666", false)
 	master.WriteString("\x03")
 	if code := <-ended; code != 5 {
 		p.t.Errorf("%s: status %d: %q", line, code, screen.text())
