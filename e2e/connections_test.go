@@ -139,7 +139,8 @@ func (c cluster) stoppingTasks(t *testing.T) {
 	}
 	grace := labtest.Patience(5 * time.Second)
 	c.must("n1", "service", "create", "--name", "stops", "--replicas", "2", "--network", "app", "--publish", "8080:80", "--stop-grace-period", grace.String(), "--",
-		"sh", "-c", `trap "touch `+dir+`/$SWARMNET_TASK" TERM; setsid swarmnet whoami & while :; do wait; done`)
+		"sh", "-c", `trap "touch `+dir+`/$SWARMNET_TASK; [ ! -e `+dir+`/over ] || exit" TERM
+			setsid swarmnet whoami & while :; do wait; done`)
 	before := c.fullTasks("stops")
 	held := c.start(lab.Outside, "probe", "hold", "--count", "12", "--every", labtest.Patience(200*time.Millisecond).String(), "--duration", "1h", "--timeout", clientTimeout, web("n1"))
 	// Without a bound, queues grow on a slow machine until clients repeat their SYN: see docs/draining.md.
@@ -209,7 +210,11 @@ func (c cluster) stoppingTasks(t *testing.T) {
 	}
 	held.stop()
 	<-held.done
+	c.succeeds(os.WriteFile(dir+"/over", nil, 0o644)) // the other task need not use its grace period
 	c.rm("stops")
+	for _, n := range three {
+		c.awaitOutput(n, "swarmnet ps -q --filter label=swarmnet.service=stops && echo done", "^done$")
+	}
 }
 
 // awaitNamespaces waits until the namespaces on a node are exactly those of its running sandboxes. Those of ended
