@@ -62,7 +62,7 @@ func (p page) networks() {
 	p.types("n1", "network create -d bridge my-net")
 	p.types("n2", "run -dit --name c3 --network=my-attachable-overlay -- sleep 1d")
 	p.types("n1", "network connect my-attachable-overlay c1")
-	p.types("n1", "exec c1 getent hosts c3")
+	p.mustSoon("n1", "exec", "c1", "getent", "hosts", "c3") // n2 reports the start a moment later
 	p.types("n1", "network connect my-net c1")
 	before, via := p.interfaces("c1"), p.gateway("c1")
 	p.types("n1", "network disconnect my-attachable-overlay c1")
