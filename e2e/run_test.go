@@ -51,7 +51,7 @@ func TestE2ERunSignal(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
 	var (
-		out, errs strings.Builder
+		out, errs background
 		wg        sync.WaitGroup
 		code      int
 		err       error
@@ -61,17 +61,12 @@ func TestE2ERunSignal(t *testing.T) {
 		code, err = c.RunTo(t.Context(), &out, &errs, lab.Command{Node: "n1", Signals: signals,
 			Argv: []string{"swarmnet", "run", "--name", "a", "--", "sh", "-c", "trap 'echo bye; exit 9' TERM; echo ready; while :; do sleep 0.05; done"}})
 	})
-	labtest.Eventually(t, "the command to run", func() error {
-		got, err := c.Swarmnet(t.Context(), "n1", "logs", "a")
-		if err != nil || got != "ready" {
-			return fmt.Errorf("%q %v", got, err)
-		}
-		return nil
-	})
+	// The command starts before run passes signals on, and run shows output only after that.
+	labtest.Eventually(t, "run to show the command's output", func() error { return says(&out, "ready") })
 	signals <- syscall.SIGTERM
 	wg.Wait()
-	if err != nil || code != 9 || out.String() != "ready\nbye\n" {
-		t.Errorf("status %d %v, %q %q", code, err, out.String(), errs.String())
+	if err != nil || code != 9 || out.text() != "ready\nbye\n" {
+		t.Errorf("status %d %v, %q %q", code, err, out.text(), errs.text())
 	}
 }
 
