@@ -3,7 +3,6 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,9 +51,10 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 			}
 			t.Cleanup(func() { os.RemoveAll(dir) })
 			tests, program := filepath.Join(dir, "e2e.test"), filepath.Join(dir, "swarmnet")
-			if err := errors.Join(copyProgram("/proc/self/exe", tests), copyProgram(binary, program), os.Chown(dir, int(who.uid), int(who.uid))); err != nil {
-				t.Fatal(err)
-			}
+			self, err := os.Executable()
+			noError(t, err)
+			noError(t, errors.Join(copyProgram(self, tests), copyProgram(binary, program),
+				os.Chown(dir, int(who.uid), int(who.uid))))
 			argv := []string{tests, "-test.v", "-test.run", mainCases}
 			if testing.Short() {
 				argv = append(argv, "-test.short")
@@ -74,18 +74,13 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 	}
 }
 
+// copyProgram copies in another process. If this one had the copy open for writing, so would a child that another test
+// is starting, and the copy could not be run meanwhile (ETXTBSY).
 func copyProgram(from, to string) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
+	if out, err := exec.Command("install", "-m", "755", from, to).CombinedOutput(); err != nil {
+		return fmt.Errorf("copy %s: %w: %s", from, err, out)
 	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o755)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close())
+	return nil
 }
 
 // runWithout replaces this process by a program that lacks some capabilities and cannot regain them: all, or those
