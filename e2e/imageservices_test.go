@@ -26,19 +26,20 @@ type dialect struct {
 	image   string // it stands last among the flags
 	check   string // flags for a health check at port 80
 	brief   string // flags with which `service create` does not watch the new tasks
+	early   bool   // `service create` may return before all nodes have applied the service
 }
 
 // TestContainersOfDockersPage runs the commands of Docker's page on networking with images, on two nodes.
 func TestContainersOfDockersPage(t *testing.T) {
 	needContainers(t)
-	dockersPage(t, dialect{"swarmnet ", inWhoami, "--health-http 80", "--verify 0s"})
+	dockersPage(t, dialect{"swarmnet ", inWhoami, "--health-http 80", "--verify 0s", false})
 }
 
 // TestContainersOfDockersPageByDocker types the same commands for the docker CLI.
 func TestContainersOfDockersPageByDocker(t *testing.T) {
 	needContainers(t, "docker")
 	const check = "--health-cmd 'wget -qO- http://127.0.0.1' --health-interval 1s"
-	dockersPage(t, dialect{dockerAPI + "docker ", whoamiImage, check, "--update-monitor 1ms"})
+	dockersPage(t, dialect{dockerAPI + "docker ", whoamiImage, check, "--update-monitor 1ms", true})
 }
 
 func dockersPage(t *testing.T, d dialect) {
@@ -69,6 +70,9 @@ func dockersPage(t *testing.T, d dialect) {
 	types("n2", "exec $("+d.program+"ps -q -f name=direct) wget -qO- http://overlay_nginx", "overlay_nginx.")
 
 	types("n1", "service create --name slow "+d.brief+" -p 8082:80 "+d.image+" sh -c 'sleep 3; exec swarmnet whoami'")
+	if d.early {
+		p.types("n1", "service scale slow=1") // changes nothing, and waits for the nodes
+	}
 	tally(t, p.askAll(1, port("n1", 8082))) // it was not called running before it listened
 
 	types("n1", "network create -d overlay --attachable shared")
