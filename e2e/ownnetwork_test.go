@@ -3,6 +3,8 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/lab"
 )
 
 const ownChanges = `ip route replace default via 10.9.0.7; ip addr add 10.9.0.200/24 dev eth0; ip link set eth0 mtu 1300
@@ -66,6 +68,8 @@ func TestE2EMembersGetThePolicyOfANewService(t *testing.T) {
 	const ask = "swarmnet exec guest -- swarmnet probe ask --timeout 1s http://member"
 	c.awaitOutput("n1", ask, `"task": ?"member"`)
 	c.administer("n1", "swarmnet service rm ext")
+	// Only the new service may answer at the port, because that shows that the member has joined it.
+	c.awaitOutput(lab.Outside, "swarmnet probe ask --timeout 1s "+web("n1"), "refused")
 	c.awaitOutput("n1", create+" --allow-from 192.0.2.0/24 && echo made", "made")
 	c.answers(web("n1"))
 	if got := c.bash("n1", ask); !strings.Contains(strings.ToLower(got), "timeout") {
