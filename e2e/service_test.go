@@ -39,16 +39,19 @@ func TestE2EStartFirstAnswersThroughout(t *testing.T) {
 	inside := c.sandbox("n2", 9000)
 	f := c.floodAll(8080, three...)
 	f.during("start first", func() {
+		ask := func() map[string]int {
+			tasks, _ := tally(t, decode[[]probe.Reply](t, inside.get("ask?count=20&url=http://one")))
+			return tasks
+		}
+		asked := ask() // the update may replace the old task before the first request that follows
 		update := c.start("n1", "service", "update", "one", "--force", "--update-order", "start-first")
-		asked := map[string]int{}
 		for done := false; !done; {
 			select {
 			case <-update.done:
 				done = true
 			default:
 			}
-			tasks, _ := tally(t, decode[[]probe.Reply](t, inside.get("ask?count=20&url=http://one")))
-			for name, n := range tasks {
+			for name, n := range ask() {
 				asked[name] += n
 			}
 		}
