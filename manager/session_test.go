@@ -2,6 +2,7 @@ package manager
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -183,6 +184,10 @@ func TestScale(t *testing.T) {
 	for i := range 3 {
 		agents = append(agents, startAgent(t, m.enrol(t, swarmnet.RoleWorker, fmt.Sprintf("w%d", i)), m))
 	}
+	testwait.Until(t, "all nodes are up, so that each gets tasks", func() bool {
+		down := func(a *fakeAgent) bool { return nodeOf(m, a.id).Status.State != swarmnet.NodeReady }
+		return !slices.ContainsFunc(agents, down)
+	})
 	control := m.admin(t)
 	network, err := control.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: "app"}})
 	if err != nil {
