@@ -242,7 +242,8 @@ func TestKernelNoOrphans(t *testing.T) {
 	needNamespaces(t)
 	e := newExecutor(t, t.TempDir())
 	marker := filepath.Join(t.TempDir(), "marker")
-	run(t, e, "t1", "sh", "-c", "setsid sh -c 'exec 3>"+marker+"; flock 3; sleep 1000' & sleep 0.3")
+	// The command ends when its grandchild has the lock.
+	run(t, e, "t1", "sh", "-c", "(setsid sh -c 'exec 3>"+marker+"; flock 3; echo; sleep 1000' &) | read _")
 	st := waitEnd(t, e, "t1")
 	if st.ExitCode != 0 {
 		t.Errorf("status %+v", st)
