@@ -61,6 +61,15 @@ func (s *street) ensure(spec Spec) *kerneltest.NS {
 // whoIs connects from one namespace to a server in another, which replies with the client's address.
 func whoIs(t testing.TB, from, at *kerneltest.NS, addr string) (string, error) {
 	t.Helper()
+	return whoIsWithin(t, testwait.Limit, from, at, addr)
+}
+
+// noReach is the time for a connection that must fail.
+const noReach = time.Second
+
+// whoIsWithin is like whoIs, with a time limit for connecting.
+func whoIsWithin(t testing.TB, limit time.Duration, from, at *kerneltest.NS, addr string) (string, error) {
+	t.Helper()
 	var ln net.Listener
 	at.Do(func() (err error) { ln, err = net.Listen("tcp", addr); return err })
 	done := make(chan struct{})
@@ -74,7 +83,7 @@ func whoIs(t testing.TB, from, at *kerneltest.NS, addr string) (string, error) {
 	defer func() { ln.Close(); <-done }()
 	var c net.Conn
 	var err error
-	from.Do(func() error { c, err = net.DialTimeout("tcp", addr, time.Second); return nil })
+	from.Do(func() error { c, err = net.DialTimeout("tcp", addr, limit); return nil })
 	if err != nil {
 		return "", err
 	}
@@ -114,7 +123,7 @@ func TestKernelMacvlan(t *testing.T) {
 				t.Errorf("through the gateway: seen as %q, %v", seen, err)
 			}
 			// A property of macvlan: the parent's own host cannot reach it.
-			if seen, err := whoIs(t, s.host, a, "192.0.2.50:80"); err == nil {
+			if seen, err := whoIsWithin(t, noReach, s.host, a, "192.0.2.50:80"); err == nil {
 				t.Errorf("the host reached it as %s", seen)
 			}
 		})
@@ -126,7 +135,11 @@ func TestKernelMacvlanMembers(t *testing.T) {
 	for mode, want := range map[string]bool{"bridge": true, "private": false} {
 		s := newStreet(t)
 		a, b := s.ensure(s.spec("a", "eth0", mode, 50)), s.ensure(s.spec("b", "eth0", mode, 51))
-		if seen, err := whoIs(t, a, b, "192.0.2.51:80"); (err == nil) != want {
+		limit := noReach
+		if want {
+			limit = testwait.Limit
+		}
+		if seen, err := whoIsWithin(t, limit, a, b, "192.0.2.51:80"); (err == nil) != want {
 			t.Errorf("%s: seen as %q, %v", mode, seen, err)
 		}
 	}
