@@ -55,7 +55,7 @@ func (w *ward) damages() (heard, silent map[string]damage) {
 	on("loopback down of a sandbox without a network", w.boxPath("plain"), func() error { return withLink("lo", netlink.LinkSetDown) })
 	on("fabric rules deleted", fabric, func() error { return deleteRules() })
 	on("fabric unmounted", "", func() error { return unix.Unmount(fabric, unix.MNT_DETACH) })
-	on("fabric's file deleted", "", func() error { return errors.Join(unix.Unmount(fabric, unix.MNT_DETACH), os.Remove(fabric)) })
+	on("fabric's file deleted", "", func() error { return deleteFile(fabric) })
 	on("stranger's address on a gateway", fabric, func() error {
 		return withLink("br-4097", addStranger)
 	})
@@ -94,7 +94,7 @@ func (w *ward) damages() (heard, silent map[string]damage) {
 	silence("host route_localnet", "", sysctl("net/ipv4/conf/swarmnet0/route_localnet", "0"))
 	silence("fabric bridge-nf-call", fabric, sysctl("net/bridge/bridge-nf-call-iptables", "1"))
 	silence("task unmounted", "", func() error { return unix.Unmount(task, unix.MNT_DETACH) })
-	silence("box's file deleted", "", func() error { return errors.Join(unix.Unmount(box, unix.MNT_DETACH), os.Remove(box)) })
+	silence("box's file deleted", "", func() error { return deleteFile(box) })
 	return heard, silent
 }
 
@@ -110,6 +110,21 @@ func sysctl(key, value string) func() error {
 			return errNothing // the kernel does not have it, or it has the value already
 		}
 		return os.WriteFile("/proc/sys/"+key, []byte(value), 0)
+	}
+}
+
+// deleteFile unmounts and removes the file of a namespace. If the agent mounts it again in between, it starts over.
+func deleteFile(path string) error {
+	for {
+		if err := unix.Unmount(path, unix.MNT_DETACH); err != nil {
+			return err
+		}
+		// If the file is missing, the agent has removed it in order to replace it.
+		if err := os.Remove(path); err == nil || errors.Is(err, os.ErrNotExist) {
+			return nil
+		} else if !errors.Is(err, unix.EBUSY) {
+			return err
+		}
 	}
 }
 
