@@ -111,6 +111,10 @@ func TestCluster(t *testing.T) {
 	stopWrites()
 	<-written
 	close(acked)
+	var names []string
+	for name := range acked {
+		names = append(names, name)
+	}
 	for _, m := range followers {
 		list, err := m.admin(t).ListNetworks(t.Context(), &pb.ListNetworksRequest{})
 		if err != nil {
@@ -120,7 +124,7 @@ func TestCluster(t *testing.T) {
 		for _, n := range list.GetNetworks() {
 			have[n.GetSpec().GetName()] = true
 		}
-		for name := range acked {
+		for _, name := range names {
 			if !have[name] {
 				t.Errorf("manager %s has lost the acknowledged network %s", m.Addr(), name)
 			}
