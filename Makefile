@@ -71,7 +71,7 @@ test-full test-long:
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
 test-seeds:
-	$(TEST) -skip '^TestKernel' $(SEEDED) $(REPORT)
+	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
 
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
