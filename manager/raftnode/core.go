@@ -35,6 +35,7 @@ type core struct {
 	proposals  proposals
 	reads      reads
 	audits     audits
+	calls      []*pb.Message // of callVoters, until ready returns them
 }
 
 // output is work for other goroutines. The three kinds may run concurrently, but each must be done in order.
@@ -84,12 +85,29 @@ func (c *core) tick() {
 	c.proposals.expire(c.ticks, uint64(c.cfg.ElectionTicks))
 	c.reads.expire(c.ticks, uint64(c.cfg.ElectionTicks))
 	c.tellAddrs()
+	c.callVoters()
 	if c.isLeader {
 		c.promote()
 		c.audit()
 	}
 	if c.isLeader && c.full && c.ticks%uint64(c.cfg.ElectionTicks) == 0 {
 		c.transferLeadership()
+	}
+}
+
+// callVoters makes a learner that hears no leader contact the voters once in each election timeout, as a voter does by
+// campaigning. Only their refusal can tell it that it was removed. The message changes nothing in a member's log.
+func (c *core) callVoters() {
+	timeout := uint64(c.cfg.ElectionTicks)
+	if c.members.byID[c.cfg.ID].voter || c.removed || c.ticks%timeout != 0 || c.ticks-c.leaderTick < timeout {
+		return
+	}
+	from, term := c.cfg.ID, c.term
+	for _, m := range c.members.sorted() {
+		if m.voter {
+			call := &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &from, To: &m.ID, Term: &term}
+			c.calls = append(c.calls, call)
+		}
 	}
 }
 
@@ -112,7 +130,8 @@ func (c *core) ready() output {
 	c.follow()
 	c.propose()
 	c.read()
-	var out output
+	out := output{msgs: c.calls}
+	c.calls = nil
 	if !c.raw.HasReady() {
 		return out
 	}
