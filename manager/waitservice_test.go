@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -18,10 +17,7 @@ import (
 )
 
 // TestWaitService waits for a service without a node, until a node has joined, and until the service is removed.
-// The time is virtual, because the answer comes only 100 ms before the deadline of the call.
-func TestWaitService(t *testing.T) { synctest.Test(t, waitService) }
-
-func waitService(t *testing.T) {
+func TestWaitService(t *testing.T) {
 	a := newAlone(t, nil)
 	id, node := derived[swarmnet.ServiceID]("web"), derived[swarmnet.NodeID]("n1")
 	a.apply(t, state.CreateService{Service: swarmnet.Service{ID: id, Spec: swarmnet.ServiceSpec{Name: "web", Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"a"}}}}})
