@@ -58,6 +58,7 @@ func (k *kindOf[T, M]) store(x *tx, id string, old, now *item[T]) {
 	} else {
 		t.delete(id)
 	}
+	x.s.journal.add(Ref{k.name, id})
 	x.reindex(func(out emit) { k.emit(x.s, old, out) }, func(out emit) { k.emit(x.s, now, out) })
 	if k.stored != nil {
 		k.stored(x, old, now)

@@ -41,10 +41,12 @@ type State struct {
 	index   [indexes]table[string]
 	queue   table[struct{}] // network, due, address: freed addresses in the order of reuse
 	pools   table[pool]     // network, family
+
+	journal journal
 }
 
 // New returns the empty state before the first command.
-func New() *State { return &State{nextRaftID: 1} }
+func New() *State { return &State{nextRaftID: 1, journal: journal{newer: &written{}}} }
 
 // Revision returns the number of commands so far that changed the state.
 func (s *State) Revision() uint64 { return s.revision }
