@@ -11,12 +11,13 @@ import (
 	"time"
 )
 
-// lab is a cluster with three managers, which is controlled with the swarmnet command.
+// lab is a cluster, by default of three managers, which is controlled with the swarmnet command.
 type lab struct {
 	swarmnet, self, name string
 }
 
-func newLab(ctx context.Context, bin, name string) (*lab, error) {
+// newLab starts a lab. flags are those of `lab up`.
+func newLab(ctx context.Context, bin, name string, flags ...string) (*lab, error) {
 	if bin == "" {
 		return nil, errors.New("SWARMNET_BIN must name the swarmnet binary: run `make bench`")
 	}
@@ -25,7 +26,7 @@ func newLab(ctx context.Context, bin, name string) (*lab, error) {
 		return nil, err
 	}
 	l := &lab{swarmnet: bin, self: self, name: fmt.Sprintf("%s%d", name, os.Getpid())}
-	if _, err := l.run(ctx, "lab", "up", "--name", l.name); err != nil {
+	if _, err := l.run(ctx, append([]string{"lab", "up", "--name", l.name}, flags...)...); err != nil {
 		l.down()
 		return nil, err
 	}

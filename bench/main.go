@@ -40,12 +40,13 @@ var scenarios = []scenario{
 	{"path", "a published port with 1,000 services applied against one with two", packetPath},
 	{"policies", "a new connection with policies for 1,000 services against one without", policyCost},
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
+	{"growth", "how the cost of a change, a look and a node's share grows with the cluster", growth},
 }
 
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
 	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
-	"swarm", "startup",
+	"swarm", "startup", "growth",
 }
 
 func main() {
