@@ -22,23 +22,19 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	a := swarmnet.EmptyAssignmentSet()
 	a.Revision, a.Self, a.Cluster = s.Revision(), node, clusterView(s)
 	for t := range s.AssignedTasks(node) {
-		a.Tasks[t.ID] = s.Expanded(t)
-		addSecrets(s, a, a.Tasks[t.ID])
+		addTask(s, a, t)
 		if v, _ := s.Service(t.In()); v.Spec.HasPolicy() {
 			a.Services[v.ID] = redactService(v)
 		}
-		for e := range s.EndpointsByTask(t.ID) {
-			addNetwork(s, a, e.Network)
-		}
-		for _, n := range t.Networks { // its endpoints may be deleted already, but its service's names are still needed
-			addNetwork(s, a, n.Network)
+		for _, n := range networksOf(s, t) {
+			addNetwork(s, a, n)
 		}
 	}
 	ingress, mesh := s.IngressNetwork()
 	if mesh {
 		addNetwork(s, a, ingress.ID)
 		for v := range s.Services() {
-			if len(v.IngressPorts()) > 0 {
+			if published(v) {
 				a.Services[v.ID] = redactService(v)
 				for _, n := range v.Spec.Networks {
 					addNetwork(s, a, n.Network)
@@ -64,6 +60,20 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 		}
 	}
 	return a
+}
+
+func addTask(s *state.State, a swarmnet.AssignmentSet, t swarmnet.Task) {
+	a.Tasks[t.ID] = s.Expanded(t)
+	addSecrets(s, a, a.Tasks[t.ID])
+}
+
+// networksOf returns the networks that the node of a task needs for it. Some may be there twice.
+func networksOf(s *state.State, t swarmnet.Task) []swarmnet.NetworkID {
+	out := networkIDs(t.Networks) // its endpoints may be deleted already, but its service's names are still needed
+	for e := range s.EndpointsByTask(t.ID) {
+		out = append(out, e.Network)
+	}
+	return out
 }
 
 // outdatedPolicy reports whether an endpoint belongs to a task with a policy on a node that is down. Such a task may

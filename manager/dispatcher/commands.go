@@ -25,7 +25,3 @@ func openSession(ctx context.Context, cfg Config, node swarmnet.NodeID, desc swa
 	}
 	return results[0].Epoch, nil
 }
-
-func closeSession(n swarmnet.Node, manager swarmnet.NodeID) state.Command {
-	return state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: manager}
-}

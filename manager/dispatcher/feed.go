@@ -15,9 +15,11 @@ type Feed struct {
 	Manager swarmnet.NodeID // the manager that holds the session
 	Node    swarmnet.NodeID // the node that the session belongs to
 	Epoch   uint64
+	Steps   *Steps // shared with the manager's other feeds; may be nil
 
-	sent    swarmnet.AssignmentSet
-	checked uint64 // nothing has changed for the node between the revision of sent and this one
+	scope   scope
+	sent    uint64 // the revision of the last set
+	checked uint64 // nothing has changed for the node between sent and this revision
 	applied uint64 // the last revision that the agent has applied, according to the agent
 }
 
@@ -37,18 +39,21 @@ func (f *Feed) Check(s *state.State) error {
 
 // Complete returns the whole set. It is sent at the start of a session, and again if the agent reports a gap.
 func (f *Feed) Complete(s *state.State) swarmnet.AssignmentSet {
-	f.sent = Assignments(s, f.Node)
-	f.checked = f.sent.Revision
-	return f.sent
+	set := Assignments(s, f.Node)
+	f.scope, f.sent, f.checked = newScope(s, set), set.Revision, set.Revision
+	return set
 }
 
 // Delta returns the changes since the last set, or false if there are none. Each delta of a session starts at the
 // revision of the previous one, even if there were revisions without a change for the node.
 func (f *Feed) Delta(s *state.State) (d wire.Delta, changed bool) {
-	set := Assignments(s, f.Node)
-	f.checked = set.Revision
-	if d, changed = wire.DeltaOf(f.sent, set); changed {
-		f.sent = set
+	if f.scope.at == nil {
+		return wire.DeltaOf(swarmnet.AssignmentSet{}, f.Complete(s))
+	}
+	d, changed = f.scope.advance(f.Steps.between(f.scope.at, s))
+	d.From, f.checked = f.sent, s.Revision()
+	if changed {
+		f.sent = s.Revision()
 	}
 	return d, changed
 }
@@ -60,7 +65,7 @@ func (f *Feed) Applied(revision uint64) { f.applied = revision }
 // planner may be waiting for it.
 func (f *Feed) Acknowledge(s *state.State) (ack state.Acknowledge, waited bool) {
 	upTo := f.applied
-	if f.applied >= f.sent.Revision {
+	if f.applied >= f.sent {
 		upTo = max(f.applied, f.checked)
 	}
 	upTo = min(upTo, s.Revision()) // this manager may be behind the one that sent the set to the agent

@@ -2,17 +2,20 @@
 // and receives the node's reports.
 //
 // Assignments derives the set for a node from the state alone. A session first sends the whole set. After each change
-// of the state it sends only the difference (Diff). Every manager serves sessions, and the state records the manager
-// that holds each node's session.
+// of the state it sends only the difference: Steps finds out once what has changed, and each Feed picks what its node
+// needs. Every manager serves sessions, and the state records the manager that holds each node's session.
 package dispatcher
 
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"runtime"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -42,7 +45,7 @@ type Config struct {
 	Self    swarmnet.NodeID // the manager that holds the sessions
 	Backend Backend
 	Logger  *slog.Logger
-	// Coalesce is the time for collecting changes before the difference is sent; default 20 ms.
+	// Coalesce is the least time for collecting changes before the difference is sent; default 20 ms.
 	Coalesce time.Duration
 }
 
@@ -56,6 +59,8 @@ type Server struct {
 	claims       map[swarmnet.NodeID]claim
 	sessionEnded chan struct{} // tells Run to close the sessions that have ended
 	acks         *acks
+	rounds       rounds
+	completing   *semaphore.Weighted // sessions that compute a whole set
 }
 
 const (
@@ -73,7 +78,11 @@ func New(cfg Config) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Server{cfg: cfg, sessions: map[swarmnet.NodeID]*session{}, claims: map[swarmnet.NodeID]claim{}, sessionEnded: make(chan struct{}, 1), acks: newAcks(cfg)}
+	return &Server{
+		cfg: cfg, sessions: map[swarmnet.NodeID]*session{}, claims: map[swarmnet.NodeID]claim{},
+		sessionEnded: make(chan struct{}, 1), acks: newAcks(cfg), rounds: rounds{next: make(chan struct{})},
+		completing: semaphore.NewWeighted(int64(max(1, runtime.NumCPU()/2))),
+	}
 }
 
 // Session serves one agent until its heartbeats stop, its stream breaks, or another session of its node begins.
@@ -143,9 +152,10 @@ func (s *Server) leave(ss *session) {
 	}
 }
 
-// Run proposes acknowledgements and closed sessions until ctx ends.
+// Run begins rounds, and proposes acknowledgements and closed sessions, until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { s.rounds.run(ctx, s.cfg); return nil })
 	g.Go(func() error { s.acks.run(ctx); return nil })
 	g.Go(func() error { return s.closeLostSessions(ctx) })
 	return g.Wait()
@@ -165,45 +175,34 @@ func (s *Server) closeLostSessions(ctx context.Context) error {
 		case <-look.C:
 			look.Reset(pulse.In(lostSessionInterval))
 		}
-		for _, n := range s.lostSessions() {
-			s.close(ctx, n)
-		}
+		s.closeLost(ctx)
 	}
 }
 
-// lostSessions returns the nodes whose sessions this manager has lost.
-func (s *Server) lostSessions() []swarmnet.Node {
-	view := s.cfg.Backend.View()
+// closeLost records the end of the sessions that this manager has lost. Meanwhile it registers a placeholder for them,
+// so that new sessions must wait.
+func (s *Server) closeLost(ctx context.Context) {
+	placeholder := &session{cancel: func(error) {}, done: make(chan struct{})}
+	var cmds []state.Command
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	var out []swarmnet.Node
-	for n := range view.Nodes() {
+	for n := range s.cfg.Backend.View().Nodes() {
 		if n.Status.State == swarmnet.NodeReady && n.Status.Manager == s.cfg.Self && s.sessions[n.ID] == nil {
-			out = append(out, n)
+			s.sessions[n.ID] = placeholder
+			cmds = append(cmds, state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: s.cfg.Self})
 		}
 	}
-	return out
-}
-
-// close records the end of a node's session in the state. Meanwhile it registers a placeholder session, so that a new
-// session must wait.
-func (s *Server) close(ctx context.Context, n swarmnet.Node) {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
-	defer cancel()
-	placeholder := &session{node: n.ID, cancel: func(error) {}, done: make(chan struct{})}
-	s.mu.Lock()
-	if s.sessions[n.ID] != nil {
-		s.mu.Unlock()
+	s.mu.Unlock()
+	if len(cmds) == 0 {
 		return
 	}
-	s.sessions[n.ID] = placeholder
-	s.mu.Unlock()
-	_, err := s.cfg.Backend.Propose(ctx, "dispatcher", closeSession(n, s.cfg.Self))
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	_, err := s.cfg.Backend.Propose(ctx, "dispatcher", cmds...)
 	s.mu.Lock()
-	delete(s.sessions, n.ID)
+	maps.DeleteFunc(s.sessions, func(_ swarmnet.NodeID, ss *session) bool { return ss == placeholder })
 	s.mu.Unlock()
 	close(placeholder.done)
 	if err != nil && ctx.Err() == nil {
-		s.cfg.Logger.Warn("cannot close a session yet", "peer", n.ID, "error", err)
+		s.cfg.Logger.Warn("cannot close lost sessions yet", "sessions", len(cmds), "error", err)
 	}
 }

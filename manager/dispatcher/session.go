@@ -47,7 +47,7 @@ func (ss *session) open(ctx context.Context, desc swarmnet.NodeDescription, epoc
 	if err != nil {
 		return err
 	}
-	ss.feed = Feed{Manager: ss.server.cfg.Self, Node: ss.node, Epoch: epoch}
+	ss.feed = Feed{Manager: ss.server.cfg.Self, Node: ss.node, Epoch: epoch, Steps: &ss.server.rounds.steps}
 	ss.reports = newReports(ss.server.cfg.Backend, ss.node, epoch)
 	return ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Welcome{
 		Welcome: &pb.Welcome{Epoch: epoch, HeartbeatPeriod: durationpb.New(ss.period())},
@@ -95,14 +95,12 @@ func (ss *session) run(ctx context.Context) error {
 const missedHeartbeats = 3
 
 func (ss *session) serve(ctx context.Context) error {
-	backend := ss.server.cfg.Backend
-	changed := backend.Changed()
-	if err := ss.sendComplete(); err != nil {
+	_, round := ss.server.rounds.current()
+	if err := ss.sendComplete(ctx); err != nil {
 		return err
 	}
 	deadline := time.NewTimer(missedHeartbeats * ss.period())
 	defer deadline.Stop()
-	var flush <-chan time.Time // set while changes are being collected
 	for {
 		select {
 		case <-ctx.Done():
@@ -112,16 +110,14 @@ func (ss *session) serve(ctx context.Context) error {
 		case <-deadline.C:
 			return status.Error(codes.DeadlineExceeded, "the agent has gone silent")
 		case m := <-ss.in.msgs:
-			deadline.Reset(missedHeartbeats * ss.period())
-			if err := ss.receive(m); err != nil {
+			if err := ss.receive(ctx, m); err != nil {
 				return err
 			}
-		case <-changed:
-			changed = nil
-			flush = time.After(ss.server.cfg.Coalesce)
-		case <-flush:
-			flush, changed = nil, backend.Changed()
-			if err := ss.sendDelta(); err != nil {
+			deadline.Reset(missedHeartbeats * ss.period())
+		case <-round:
+			var view *state.State
+			view, round = ss.server.rounds.current()
+			if err := ss.sendDelta(view); err != nil {
 				return err
 			}
 		case x := <-ss.questions:
@@ -137,7 +133,7 @@ func (ss *session) serve(ctx context.Context) error {
 	}
 }
 
-func (ss *session) receive(m *pb.AgentMessage) error {
+func (ss *session) receive(ctx context.Context, m *pb.AgentMessage) error {
 	ss.lastMessage.Store(time.Now().UnixNano())
 	switch {
 	case m.GetHello() != nil:
@@ -147,7 +143,7 @@ func (ss *session) receive(m *pb.AgentMessage) error {
 	case m.GetDegradedPorts() != nil:
 		return ss.reports.ports(m.GetDegradedPorts())
 	case m.GetResync() != nil:
-		return ss.sendComplete()
+		return ss.sendComplete(ctx)
 	case m.GetAnswer() != nil:
 		ss.answered(m.GetAnswer())
 	case m.GetApplied() != nil:
@@ -159,22 +155,38 @@ func (ss *session) receive(m *pb.AgentMessage) error {
 
 func (ss *session) view() *state.State { return ss.server.cfg.Backend.View() }
 
-func (ss *session) sendComplete() error {
-	view := ss.view()
-	if err := ss.feed.Check(view); err != nil { // a removed node must not get the next gossip key
+func (ss *session) sendComplete(ctx context.Context) error {
+	set, err := ss.complete(ctx)
+	if err != nil {
 		return err
 	}
-	m := &pb.ManagerMessage_Complete{Complete: wire.AssignmentSetToProto(ss.feed.Complete(view))}
-	return ss.stream.Send(&pb.ManagerMessage{Message: m})
+	return ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Complete{Complete: set}})
 }
 
-// sendDelta sends the changes since the last set, if there are any.
-func (ss *session) sendDelta() error {
+// complete returns the whole set. If all nodes come at once, their sessions take turns. Otherwise their sets would fill
+// the memory, and Raft would wait for a processor.
+func (ss *session) complete(ctx context.Context) (*pb.Assignments, error) {
+	if err := ss.server.completing.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer ss.server.completing.Release(1)
 	view := ss.view()
+	if err := ss.feed.Check(view); err != nil { // a removed node must not get the next gossip key
+		return nil, err
+	}
+	return wire.AssignmentSetToProto(ss.feed.Complete(view)), nil
+}
+
+// sendDelta sends the changes from the last set to the state of a round, if there are any.
+func (ss *session) sendDelta(view *state.State) error {
+	if view.Revision() <= ss.feed.checked { // the complete set was newer
+		return nil
+	}
 	if err := ss.feed.Check(view); err != nil {
 		return err
 	}
 	d, changed := ss.feed.Delta(view)
+	ss.server.rounds.count(d, changed)
 	if !changed {
 		ss.acknowledge()
 		return nil

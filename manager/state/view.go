@@ -176,13 +176,17 @@ func (s *State) StandaloneTasks(id swarmnet.NodeID) iter.Seq[swarmnet.Task] {
 func (s *State) AssignedTasks(id swarmnet.NodeID) iter.Seq[swarmnet.Task] {
 	return func(yield func(swarmnet.Task) bool) {
 		for t := range s.TasksByNode(id) {
-			st := t.Status.State
-			live := st >= swarmnet.TaskAssigned && !st.Terminal() || st == swarmnet.TaskOrphaned || t.Standalone()
-			if live && !yield(t) {
+			if Assigned(t) && !yield(t) {
 				return
 			}
 		}
 	}
+}
+
+// Assigned reports whether a task is one of the AssignedTasks of its node.
+func Assigned(t swarmnet.Task) bool {
+	st := t.Status.State
+	return st >= swarmnet.TaskAssigned && !st.Terminal() || st == swarmnet.TaskOrphaned || t.Standalone()
 }
 
 // BalancedIn reports whether the load balancing of an existing task or service changed at a revision above after and up

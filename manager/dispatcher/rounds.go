@@ -1,0 +1,88 @@
+package dispatcher
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// A manager tells all its sessions of changes in rounds. They thus take the same steps, which are computed once.
+
+// The pause after a round. Each node that gets a delta makes a pass, however small the delta is. Without a pause that
+// grows, N changes in a row would cost N nodes N passes each.
+const (
+	pausePerNode   = 4 * time.Millisecond
+	mostForNodes   = 300 * time.Millisecond
+	pausePerObject = 10 * time.Microsecond // some times what it takes to send one
+	mostPause      = 2 * time.Second
+)
+
+// Cost is what one round of a manager has sent. The zero value is ready to use.
+type Cost struct{ sessions, deltas, objects int }
+
+// Add counts the result of Feed.Delta for one session.
+func (c *Cost) Add(d wire.Delta, changed bool) {
+	c.sessions++
+	if changed {
+		c.deltas, c.objects = c.deltas+1, c.objects+size(d)
+	}
+}
+
+// Pause returns the least time from the round to the next one, in a cluster of so many nodes. It assumes that the other
+// managers have told the same share of their nodes.
+func (c Cost) Pause(nodes int) time.Duration {
+	forNodes := pausePerNode * time.Duration(nodes*c.deltas) / time.Duration(max(1, c.sessions))
+	return min(min(forNodes, mostForNodes)+pausePerObject*time.Duration(c.objects), mostPause)
+}
+
+// rounds has the newest round.
+type rounds struct {
+	steps Steps
+
+	mu   sync.Mutex
+	view *state.State
+	cost Cost
+	next chan struct{} // closed when the next round begins
+}
+
+// current returns the state of the round, which is nil before the first, and a channel that is closed at the next.
+func (r *rounds) current() (*state.State, <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.view, r.next
+}
+
+func (r *rounds) count(d wire.Delta, changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cost.Add(d, changed)
+}
+
+func (r *rounds) pause(nodes int) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.cost.Pause(nodes)
+}
+
+// run begins a round, and another after each change of the state, until ctx ends.
+func (r *rounds) run(ctx context.Context, cfg Config) {
+	for ctx.Err() == nil {
+		changed := cfg.Backend.Changed()
+		view, began := cfg.Backend.View(), time.Now()
+		r.mu.Lock()
+		close(r.next)
+		r.view, r.cost, r.next = view, Cost{}, make(chan struct{})
+		r.mu.Unlock()
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		}
+		// The cost may still grow during the pause.
+		for left := cfg.Coalesce; left > 0 && ctx.Err() == nil; left = r.pause(view.NodeCount()) - time.Since(began) {
+			wait(ctx, left)
+		}
+	}
+}
