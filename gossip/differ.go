@@ -7,9 +7,32 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
+// step lists the endpoints that have changed between two successive views of a table, so that Differ need not compare
+// all.
+type step struct {
+	from, to map[swarmnet.EndpointID]EndpointRow
+	changed  map[swarmnet.EndpointID]bool
+}
+
+func (s *step) note(id swarmnet.EndpointID) {
+	switch {
+	case s == nil:
+	case s.changed == nil:
+		s.changed = map[swarmnet.EndpointID]bool{id: true}
+	default:
+		s.changed[id] = true
+	}
+}
+
 // Differ calls fn for each endpoint with different rows in two views. It skips maps that share memory.
 func Differ(a, b View, fn func(swarmnet.EndpointID)) {
-	if !sameMap(a.Endpoints, b.Endpoints) {
+	if s := b.step; s != nil && sameMap(s.from, a.Endpoints) && sameMap(s.to, b.Endpoints) {
+		for id := range s.changed {
+			if a.Endpoints[id] != b.Endpoints[id] {
+				fn(id)
+			}
+		}
+	} else if !sameMap(a.Endpoints, b.Endpoints) {
 		for id, row := range b.Endpoints {
 			if was, had := a.Endpoints[id]; !had || was != row {
 				fn(id)

@@ -43,7 +43,7 @@ func (d *Digest) replace(owner uint64, old, now Head) {
 	d.Buckets[owner%buckets] ^= headHash(owner, old) ^ headHash(owner, now)
 }
 
-func ownerHash(id swarmnet.NodeID) uint64 {
+func hashID[ID ~string](id ID) uint64 {
 	h := uint64(14695981039346656037) // FNV-1a
 	for i := 0; i < len(id); i++ {
 		h = (h ^ uint64(id[i])) * 1099511628211

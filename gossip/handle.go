@@ -27,7 +27,7 @@ func (s *Speaker) Handle(m Message) ([]Out, error) {
 	if !reply.empty() && m.From != s.opt.Self {
 		out = s.toAll([]swarmnet.NodeID{m.From}, reply)
 	}
-	return append(out, s.Publish()...), err
+	return append(append(out, s.relayNow()...), s.Publish()...), err
 }
 
 func (m *Message) empty() bool {
@@ -44,9 +44,7 @@ func (s *Speaker) takeBatches(m Message, reply *Message) error {
 		case result == Applied:
 			delete(s.pulled, b.Batch.Owner)
 			s.announceHead(b.Batch.Owner)
-			if len(s.peers) > smallCluster {
-				s.relay = append(s.relay, b)
-			}
+			s.queueRelay(b)
 		case result == Gap:
 			s.pull(b.Batch.Owner, reply)
 		}
@@ -86,7 +84,7 @@ func (s *Speaker) compareHeads(m Message, reply *Message) {
 
 // pull requests the missing batches of an owner, unless it did so a moment ago.
 func (s *Speaker) pull(owner swarmnet.NodeID, reply *Message) {
-	if at, ok := s.pulled[owner]; ok && s.tick-at < pullRetryTicks {
+	if _, ok := s.pulled[owner]; ok {
 		return
 	}
 	s.pulled[owner] = s.tick

@@ -79,7 +79,7 @@ func (t *Table) Flush() *Signed {
 	}
 	c := t.chains[t.opt.Self]
 	if c == nil {
-		c = &chain{hash: ownerHash(t.opt.Self)}
+		c = newChain(t.opt.Self)
 	}
 	b := Batch{Owner: t.opt.Self, Version: o.version, From: o.seq}
 	if o.sendWhole || c.changes+len(o.changed) > 2*len(o.rows)+128 {
@@ -95,7 +95,7 @@ func (t *Table) Flush() *Signed {
 	}
 	o.seq, o.changed, o.sendWhole = b.To, nil, false
 	s := sign(t.opt.Cluster, t.opt.Sign, b)
-	t.extend(t.opt.Self, c, s)
+	t.extend(c, s)
 	return s
 }
 
@@ -109,16 +109,20 @@ func wholeState(rows map[RowKey][]byte) []Change {
 
 // Rows returns the stored rows of an owner.
 func (t *Table) Rows(owner swarmnet.NodeID) map[RowKey][]byte {
-	out := map[RowKey][]byte{}
 	if c := t.chains[owner]; c != nil {
-		c.fold(out)
+		return c.rows(func(RowKey) bool { return true })
 	}
-	return out
+	return map[RowKey][]byte{}
 }
 
-func (c *chain) fold(rows map[RowKey][]byte) {
+// rows returns the rows for whose keys wanted returns true.
+func (c *chain) rows(wanted func(RowKey) bool) map[RowKey][]byte {
+	rows := map[RowKey][]byte{}
 	for _, s := range c.batches {
 		for _, ch := range s.Batch.Changes {
+			if !wanted(ch.Key) {
+				continue
+			}
 			if ch.Deleted {
 				delete(rows, ch.Key)
 			} else {
@@ -126,4 +130,5 @@ func (c *chain) fold(rows map[RowKey][]byte) {
 			}
 		}
 	}
+	return rows
 }

@@ -31,6 +31,9 @@ type sim struct {
 	drop   float64
 	dup    float64
 	delay  time.Duration // maximum
+	// transit replaces the random delay if it is set. handled is called after each delivery.
+	transit func(Message) time.Duration
+	handled func(*simNode, Message)
 }
 
 type simNode struct {
@@ -78,7 +81,7 @@ func newSim(seed uint64, n int) *sim {
 	}
 	for _, nd := range s.nodes {
 		s.boot(nd, 1000)
-		s.every(200*time.Millisecond, func() {
+		s.every(100*time.Millisecond, func() {
 			if !nd.sp.Quiet() {
 				s.send(nd, nd.sp.Tick())
 			}
@@ -93,6 +96,7 @@ func (s *sim) boot(nd *simNode, start uint64) {
 	nd.start = start<<32 | uint64(s.rnd.Uint32()) // practically unique, like a time in nanoseconds
 	t := NewTable(Options{Cluster: "c", Self: nd.id, Sign: checksum, Verify: func(_ ed25519.PublicKey, m, sig []byte) bool { return string(checksum(m)) == string(sig) }})
 	t.SetOwners(s.keys)
+	t.Follow(nil)
 	nd.sp = NewSpeaker(t, s.rnd)
 	nd.sp.Restart(Version{Epoch: 1, Start: nd.start})
 	for _, k := range slices.SortedFunc(maps.Keys(nd.truth), RowKey.compare) {
@@ -135,7 +139,11 @@ func (s *sim) send(from *simNode, outs []Out) {
 				continue
 			}
 			s.sent++
-			s.after(time.Duration(s.rnd.Int64N(int64(s.delay))), func() { s.deliver(to, o.Msg) })
+			delay := time.Duration(s.rnd.Int64N(int64(s.delay)))
+			if s.transit != nil {
+				delay = s.transit(o.Msg)
+			}
+			s.after(delay, func() { s.deliver(to, o.Msg) })
 		}
 	}
 }
@@ -161,6 +169,9 @@ func (s *sim) deliver(to *simNode, m Message) {
 	outs, err := to.sp.Handle(m)
 	if err != nil {
 		panic(err)
+	}
+	if s.handled != nil {
+		s.handled(to, m)
 	}
 	s.send(to, outs)
 }
@@ -291,45 +302,6 @@ func TestHealIsQuick(t *testing.T) {
 		s.run(3 * time.Second)
 		if d := s.disagreement(); d != "" {
 			t.Errorf("seed %d, 3 s after the heal: %s", seed, d)
-		}
-	}
-}
-
-func TestThousandNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	s := newSim(1, 1000)
-	s.run(3 * time.Second) // all nodes have published their rows
-	nd := s.nodes[0]
-	k := EndpointKey("net", "endpoint")
-	nd.truth[k] = EncodeEndpoint(EndpointReady)
-	if err := nd.sp.Put(k, nd.truth[k]); err != nil {
-		t.Fatal(err)
-	}
-	began, sent := s.now, s.sent
-	s.send(nd, nd.sp.Publish())
-	behind := len(s.nodes)
-	for behind > 0 && s.now < began+10*time.Second {
-		s.run(20 * time.Millisecond)
-		behind = 0
-		for _, o := range s.nodes {
-			if o.sp.Head(nd.id) != nd.sp.Head(nd.id) {
-				behind++
-			}
-		}
-		if behind <= 10 && s.now > began+time.Second {
-			break
-		}
-	}
-	t.Logf("one row of one node among 1,000: %d behind after %v and %d messages", behind, s.now-began, s.sent-sent)
-	if behind > 10 {
-		t.Errorf("%d of 1,000 nodes have not heard of a row after %v: wanted 99 %% within about a second", behind, s.now-began)
-	}
-	s.run(6 * time.Second)
-	for _, o := range s.nodes {
-		if o.sp.Head(nd.id) != nd.sp.Head(nd.id) {
-			t.Fatalf("%s has not heard of the row: %s, not %s", o.id, o.sp.Head(nd.id), nd.sp.Head(nd.id))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -13,9 +14,17 @@ const (
 	smallCluster = 16
 	// fanout is the number of random peers that otherwise get new rows, and heads at every tick.
 	fanout = 4
+	// atOnce is how often between two ticks a node of a large cluster publishes without delay, and how often it relays
+	// so. More changes wait for the tick, so that they share signatures and messages.
+	atOnce = 2
+	// headTicks has a bit for each coming tick at which a new head is sent: the second, fourth and eighth. At the first,
+	// nodes would pull batches that are still on their way. At the last, a lost pull can be repeated.
+	headTicks = 1<<1 | 1<<3 | 1<<7
+	// greetings is the average number of nodes in a large cluster that greet a peer which appears.
+	greetings = 8
 	// pullRetryTicks is the number of ticks after which an unanswered pull may be repeated.
-	pullRetryTicks = 3
-	// maxMessage is the approximate maximum size of the batches in a message, in octets.
+	pullRetryTicks = 4
+	// maxMessage is the approximate maximum size of the batches in a message, and of those that wait to be relayed.
 	maxMessage = 256 << 10
 )
 
@@ -27,22 +36,18 @@ type Out struct {
 
 // Speaker decides which messages a member sends to which peers: new batches at once, their heads for a few ticks
 // after that, pulls of missing batches, and repair by digests. Any message may be lost. Like Table, it has no
-// goroutines or timers. Its caller calls Tick every 200 ms unless Quiet returns true, Repair every 5 s, and Greet
+// goroutines or timers. Its caller calls Tick every 100 ms unless Quiet returns true, Repair every 5 s, and Greet
 // when a peer appears. It then sends the messages that each call returns.
 type Speaker struct {
 	*Table
-	rnd         *rand.Rand
-	peers       []swarmnet.NodeID // reachable peers, sorted
-	tick        uint64
-	headUpdates []headUpdate
-	relay       []*Signed // batches accepted since the last tick
-	pulled      map[swarmnet.NodeID]uint64
-}
-
-// headUpdate is an owner with a new head.
-type headUpdate struct {
-	owner swarmnet.NodeID
-	ticks int // remaining ticks
+	rnd                *rand.Rand
+	peers              []swarmnet.NodeID // reachable peers, sorted
+	tick               uint64
+	announced          []*chain  // owners with new heads
+	relay              []*Signed // accepted batches that wait to be relayed
+	relayBytes         int
+	published, relayed int // since the last tick; see atOnce
+	pulled             map[swarmnet.NodeID]uint64
 }
 
 // NewSpeaker returns the speaker of a table. rnd selects peers.
@@ -57,72 +62,109 @@ func (s *Speaker) SetPeers(peers []swarmnet.NodeID) {
 	s.peers = slices.DeleteFunc(slices.Compact(s.peers), func(p swarmnet.NodeID) bool { return p == s.opt.Self })
 }
 
-// Publish flushes this node's rows and returns messages with their changes.
+// SetPeer adds one member to those that can be reached, or removes it.
+func (s *Speaker) SetPeer(peer swarmnet.NodeID, reachable bool) {
+	switch i, had := slices.BinarySearch(s.peers, peer); {
+	case reachable && !had && peer != s.opt.Self:
+		s.peers = slices.Insert(s.peers, i, peer)
+	case !reachable && had:
+		s.peers = slices.Delete(s.peers, i, i+1)
+	}
+}
+
+func (s *Speaker) large() bool { return len(s.peers) > smallCluster }
+
+// Publish flushes this node's rows and returns messages with their changes. In a large cluster, it leaves frequent
+// changes to the next Tick.
 func (s *Speaker) Publish() []Out {
+	if s.large() && s.published >= atOnce {
+		return nil
+	}
 	b := s.Flush()
 	if b == nil {
 		return nil
 	}
+	s.published++
 	s.announceHead(s.opt.Self)
 	to := s.peers
-	if len(to) > smallCluster {
-		to = s.randomPeers(fanout)
+	if s.large() {
+		to = s.randomPeers(2 * fanout) // if the first messages are lost, all nodes wait
 	}
 	return s.toAll(to, Message{Batches: []*Signed{b}})
 }
 
-// Tick sends new heads again and, in large clusters, the batches themselves. A node that has missed a batch pulls it.
+// Tick sends new heads again and, in large clusters, the batches that wait. A node that has missed a batch pulls it.
 func (s *Speaker) Tick() []Out {
 	s.tick++
-	if len(s.headUpdates) == 0 {
-		return nil
+	s.published, s.relayed = 0, 0
+	maps.DeleteFunc(s.pulled, func(_ swarmnet.NodeID, at uint64) bool { return s.tick-at >= pullRetryTicks })
+	m := Message{Batches: s.takeRelay()}
+	s.announced = slices.DeleteFunc(s.announced, func(c *chain) bool {
+		if c.announce&1 != 0 {
+			m.Heads = append(m.Heads, OwnerHead{Owner: c.owner, Head: c.head})
+		}
+		c.announce >>= 1
+		return c.announce == 0
+	})
+	out := s.Publish()
+	if m.empty() {
+		return out
 	}
-	var m Message
-	for i := range s.headUpdates {
-		s.headUpdates[i].ticks--
-		m.Heads = append(m.Heads, OwnerHead{Owner: s.headUpdates[i].owner, Head: s.Head(s.headUpdates[i].owner)})
-	}
-	s.headUpdates = slices.DeleteFunc(s.headUpdates, func(h headUpdate) bool { return h.ticks <= 0 })
-	if len(s.peers) > smallCluster {
-		m.Batches = s.relay
-	}
-	s.relay = nil
-	return s.toAll(s.randomPeers(fanout), m)
+	return append(out, s.toAll(s.randomPeers(fanout), m)...)
 }
 
 // Quiet reports whether Tick would do nothing. Then Tick need not be called until another method has been.
-func (s *Speaker) Quiet() bool {
-	if len(s.headUpdates) > 0 || len(s.relay) > 0 {
-		return false
+func (s *Speaker) Quiet() bool { return len(s.announced)+len(s.pulled) == 0 }
+
+// announceHead sends the owner's head at some ticks. Every node that has the head does so, and thus each node gets it
+// equally often in a cluster of any size.
+func (s *Speaker) announceHead(owner swarmnet.NodeID) {
+	c := s.chains[owner]
+	if c.announce == 0 {
+		s.announced = append(s.announced, c)
 	}
-	for _, at := range s.pulled { // the patience is counted in ticks
-		if s.tick-at < pullRetryTicks {
-			return false
-		}
-	}
-	return true
+	c.announce |= headTicks
 }
 
-// announceHead sends the owner's head for some ticks, more of them in a larger cluster.
-func (s *Speaker) announceHead(owner swarmnet.NodeID) {
-	ticks := 2
-	for n := len(s.peers); n > smallCluster; n /= 4 {
-		ticks++
+// queueRelay keeps an accepted batch for other nodes. A node that catches up accepts more than it relays: the others
+// have those batches already, or pull them.
+func (s *Speaker) queueRelay(b *Signed) {
+	if s.large() && s.relayBytes < maxMessage {
+		s.relay, s.relayBytes = append(s.relay, b), s.relayBytes+len(b.Payload)
 	}
-	for i := range s.headUpdates {
-		if s.headUpdates[i].owner == owner {
-			s.headUpdates[i].ticks = ticks
-			return
+}
+
+// relayNow returns messages with the batches that wait, unless they must wait for the tick.
+func (s *Speaker) relayNow() []Out {
+	if len(s.relay) == 0 || s.relayed >= atOnce {
+		return nil
+	}
+	s.relayed++
+	return s.toAll(s.randomPeers(fanout), Message{Batches: s.takeRelay()})
+}
+
+// takeRelay returns the batches that wait, with those of one owner together.
+func (s *Speaker) takeRelay() []*Signed {
+	batches := s.relay
+	s.relay, s.relayBytes = nil, 0
+	slices.SortFunc(batches, func(a, b *Signed) int {
+		if c := compareID(a.Batch.Owner, b.Batch.Owner); c != 0 {
+			return c
 		}
-	}
-	s.headUpdates = append(s.headUpdates, headUpdate{owner: owner, ticks: ticks})
+		return a.Batch.head().Compare(b.Batch.head())
+	})
+	return batches
 }
 
 // Repair compares digests with a random peer.
 func (s *Speaker) Repair() []Out { return s.toAll(s.randomPeers(1), Message{Root: s.root()}) }
 
-// Greet compares digests with a peer that has just appeared.
+// Greet compares digests with a peer that has just appeared. In a large cluster only a few nodes do, because each of
+// them would offer the peer the same batches.
 func (s *Speaker) Greet(peer swarmnet.NodeID) []Out {
+	if s.large() && s.rnd.IntN(len(s.peers)) >= greetings {
+		return nil
+	}
 	return s.toAll([]swarmnet.NodeID{peer}, Message{Root: s.root()})
 }
 

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"maps"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -38,23 +37,27 @@ type Options struct {
 // Table has, for each owner, the signed batches that make up its state without a gap. It does no I/O, has no clock,
 // and is not safe for concurrent use.
 type Table struct {
-	opt    Options
-	keys   map[swarmnet.NodeID]ed25519.PublicKey // keys of the owners that are members
-	chains map[swarmnet.NodeID]*chain
-	digest Digest
-	local  localRows
-	// generation increases with every change of the result of View.
-	generation uint64
+	opt      Options
+	keys     map[swarmnet.NodeID]ed25519.PublicKey // keys of the owners that are members
+	chains   map[swarmnet.NodeID]*chain
+	digest   Digest
+	local    localRows
+	followed followed
 }
 
 // chain is the state of one owner: a whole state and the changes after it.
 type chain struct {
-	hash    uint64
-	head    Head
-	batches []*Signed
-	changes int
-	bytes   int
+	head     Head
+	owner    swarmnet.NodeID
+	hash     uint64
+	batches  []*Signed
+	changes  int
+	bytes    int
+	announce uint8         // the ticks at which the Speaker will send the head; see headTicks
+	networks networkFilter // has the networks of all changes in batches
 }
+
+func newChain(owner swarmnet.NodeID) *chain { return &chain{owner: owner, hash: hashID(owner)} }
 
 // NewTable returns an empty table without other owners.
 func NewTable(opt Options) *Table {
@@ -65,24 +68,25 @@ func NewTable(opt Options) *Table {
 		opt.Verify = VerifyEd25519
 	}
 	return &Table{
-		opt:    opt,
-		keys:   map[swarmnet.NodeID]ed25519.PublicKey{},
-		chains: map[swarmnet.NodeID]*chain{},
-		local:  localRows{rows: map[RowKey][]byte{}},
+		opt:      opt,
+		keys:     map[swarmnet.NodeID]ed25519.PublicKey{},
+		chains:   map[swarmnet.NodeID]*chain{},
+		local:    localRows{rows: map[RowKey][]byte{}},
+		followed: followed{rows: View{Endpoints: map[swarmnet.EndpointID]EndpointRow{}}},
 	}
 }
 
 // SetOwners sets the accepted owners and their public keys. Batches of other owners, and of owners with a changed
 // key, are dropped. The map must not be modified afterwards.
 func (t *Table) SetOwners(keys map[swarmnet.NodeID]ed25519.PublicKey) {
-	for id := range maps.Keys(t.chains) {
+	for id, c := range t.chains {
 		key, ok := keys[id]
 		if id == t.opt.Self || ok && bytes.Equal(key, t.keys[id]) {
 			continue
 		}
-		t.digest.replace(t.chains[id].hash, t.chains[id].head, Head{})
+		t.showBatch(c, &Batch{}) // a whole state without rows
+		t.digest.replace(c.hash, c.head, Head{})
 		delete(t.chains, id)
-		t.generation++
 	}
 	t.keys = keys
 }
@@ -135,9 +139,11 @@ func (r Result) String() string {
 // Receive adds a batch if it is newer than the stored state and signed by its owner.
 func (t *Table) Receive(s *Signed) (Result, error) {
 	b := &s.Batch
-	c, have := t.chains[b.Owner], t.Head(b.Owner)
+	c, have := t.chains[b.Owner], Head{}
 	if b.Owner == t.opt.Self {
 		have = Head{Version: t.local.version, Seq: t.local.seq}
+	} else if c != nil {
+		have = c.head
 	}
 	if b.head().Compare(have) <= 0 {
 		return Stale, nil
@@ -157,12 +163,12 @@ func (t *Table) Receive(s *Signed) (Result, error) {
 		return Gap, nil
 	}
 	if c == nil {
-		c = &chain{hash: ownerHash(b.Owner)}
+		c = newChain(b.Owner)
 	}
 	if err := c.admit(s, t.opt.Quota); err != nil {
 		return Stale, fmt.Errorf("gossip batch of %s: %w", b.Owner, err)
 	}
-	t.extend(b.Owner, c, s)
+	t.extend(c, s)
 	return Applied, nil
 }
 
@@ -180,9 +186,15 @@ func (c *chain) admit(s *Signed, q Quota) error {
 	return nil
 }
 
-func (t *Table) extend(owner swarmnet.NodeID, c *chain, s *Signed) {
+func (t *Table) extend(c *chain, s *Signed) {
+	t.showBatch(c, &s.Batch)
 	if s.Batch.From == 0 {
 		c.batches, c.changes, c.bytes = nil, 0, 0
+		c.networks = networkFilter{}
+		t.chains[c.owner] = c
+	}
+	for i := range s.Batch.Changes {
+		c.networks.add(s.Batch.Changes[i].Key.Network)
 	}
 	// Slices that Since has returned stay valid, because append only writes behind their end.
 	c.batches = append(c.batches, s)
@@ -190,9 +202,4 @@ func (t *Table) extend(owner swarmnet.NodeID, c *chain, s *Signed) {
 	c.bytes += len(s.Payload)
 	t.digest.replace(c.hash, c.head, s.Batch.head())
 	c.head = s.Batch.head()
-	t.chains[owner] = c
-	t.generation++
 }
-
-// Generation increases when the result of View may have changed.
-func (t *Table) Generation() uint64 { return t.generation }

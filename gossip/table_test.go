@@ -158,7 +158,8 @@ func TestRemovedOwnersAreForgotten(t *testing.T) {
 	receive(t, b, p["a"].put(t, "e1", EndpointReady), Applied)
 	before := b.Generation()
 	b.SetOwners(nil)
-	if len(b.View(nil).Endpoints) != 0 || b.Generation() == before || b.Digest() != (Digest{}) {
+	if len(b.View(nil).Endpoints) != 0 || b.Generation() == before || b.Digest() != (Digest{}) ||
+		b.Head("a") != (Head{}) {
 		t.Error("rows of a removed owner are still there")
 	}
 }

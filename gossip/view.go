@@ -38,6 +38,7 @@ type View struct {
 	// claims has additional rows for endpoints in Endpoints, from other owners. One of the owners is wrong, or has
 	// not noticed yet that it lost the endpoint. Row selects the right one.
 	claims map[swarmnet.EndpointID][]EndpointRow
+	step   *step // nil if the view before is unknown
 }
 
 // Way is the data path to a node: that of plain networks, or the tunnel of encrypted ones.

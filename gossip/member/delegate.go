@@ -129,7 +129,8 @@ func (m *Member) noteMember(n *memberlist.Node, alive bool) {
 	if m.speaker == nil {
 		return
 	}
-	m.reachable()
+	_, listed := m.peers[id]
+	m.speaker.SetPeer(id, alive && listed)
 	switch {
 	case alive && (was == nil || !was.alive):
 		m.log.Info("gossip member joined", "peer", id, "addr", nodeAddr(n))
@@ -139,7 +140,7 @@ func (m *Member) noteMember(n *memberlist.Node, alive bool) {
 		m.log.Info("gossip member lost", "peer", id, "addr", nodeAddr(n))
 		signal(m.contact)
 	}
-	m.invalidateView()
+	m.invalidateNodes()
 }
 
 // logWriter passes on memberlist's log at debug level, because memberlist reports every lost packet as an error. We

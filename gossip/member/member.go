@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	tickPeriod   = 200 * time.Millisecond
+	tickPeriod   = 100 * time.Millisecond
 	repairPeriod = 5 * time.Second
 	bindRetry    = time.Second
 	// contactTimeout is the time after which a listed node counts as dead if there has been no contact. Two daemons
@@ -68,7 +68,7 @@ type Member struct {
 	peers         map[swarmnet.NodeID]PeerInfo
 	listedSince   map[swarmnet.NodeID]time.Time // time at which a node was first listed
 	seen          map[swarmnet.NodeID]*node
-	view          *gossip.View // nil if it must be computed again
+	nodes         map[swarmnet.NodeID]gossip.Liveness // nil if it must be computed again
 	viewGen       uint64
 }
 
@@ -125,7 +125,7 @@ func (m *Member) Run(ctx context.Context) error {
 		return nil // ctx has ended, because all other errors are retried
 	}
 	m.mu.Lock()
-	m.list = list
+	m.list, m.nodes = list, nil
 	for id := range m.seen { // nodes that joined before there was a speaker
 		m.greet(id)
 	}
@@ -238,9 +238,14 @@ func (m *Member) withSpeaker(step func(*gossip.Speaker) []gossip.Out) {
 		return
 	}
 	m.sendAndTick(step(m.speaker))
+	m.signalRows()
+}
+
+// signalRows signals a change if the rows of the view have changed. The caller holds mu.
+func (m *Member) signalRows() {
 	if g := m.speaker.Generation(); g != m.viewGen {
 		m.viewGen = g
-		m.invalidateView()
+		signal(m.changed)
 	}
 }
 
@@ -253,9 +258,9 @@ func (m *Member) sendAndTick(outs []gossip.Out) {
 	}
 }
 
-// invalidateView invalidates the view and signals a change. The caller holds mu.
-func (m *Member) invalidateView() {
-	m.view = nil
+// invalidateNodes invalidates the liveness of the nodes and signals a change. The caller holds mu.
+func (m *Member) invalidateNodes() {
+	m.nodes = nil
 	signal(m.changed)
 }
 

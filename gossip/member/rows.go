@@ -41,14 +41,13 @@ func (m *Member) changeRow(change func(*gossip.Speaker) error, early func()) {
 func (m *Member) View() gossip.View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.view == nil {
-		v := gossip.View{Nodes: m.liveness(), Endpoints: map[swarmnet.EndpointID]gossip.EndpointRow{}}
-		if m.speaker != nil {
-			v = m.speaker.View(v.Nodes)
-		}
-		m.view = &v
+	if m.nodes == nil {
+		m.nodes = m.liveness()
 	}
-	return *m.view
+	if m.speaker == nil {
+		return gossip.View{Nodes: m.nodes, Endpoints: map[swarmnet.EndpointID]gossip.EndpointRow{}}
+	}
+	return m.speaker.View(m.nodes)
 }
 
 // Changed returns a channel that receives a value after changes of the view. Several changes may give one value.
@@ -58,7 +57,8 @@ func (m *Member) Changed() <-chan struct{} { return m.changed }
 // while, it counts as dead. This matters if a daemon starts on a node without a connection: it has never seen the
 // others.
 func (m *Member) liveness() map[swarmnet.NodeID]gossip.Liveness {
-	out := map[swarmnet.NodeID]gossip.Liveness{m.cfg.NodeID: gossip.Alive}
+	out := make(map[swarmnet.NodeID]gossip.Liveness, len(m.peers)+1)
+	out[m.cfg.NodeID] = gossip.Alive
 	for id := range m.peers {
 		n := m.seen[id]
 		switch {

@@ -9,14 +9,9 @@ import (
 	"github.com/swarmnet/swarmnet/gossip"
 )
 
-const (
-	// maxPacket is the maximum size of a message that is sent as one packet. With encryption, label, checksum and
-	// headers, the packet is still below 1,280 octets, which every path supports (RFC 8200 section 5). So gossip
-	// works on paths that drop larger packets.
-	maxPacket = 1100
-	// senders is the maximum number of messages that are sent over TCP at the same time.
-	senders = 4
-)
+// senders is the maximum number of messages that are sent over TCP at the same time. A peer that has just gone holds
+// one up for seconds.
+const senders = 16
 
 // tcpMessage is a message that is sent over TCP.
 type tcpMessage struct {
@@ -33,27 +28,31 @@ func (m *Member) send(outs []gossip.Out) {
 		return
 	}
 	for _, o := range outs {
-		n := m.seen[o.To]
-		if n == nil || !n.alive {
-			continue
-		}
-		raw, err := o.Msg.Encode()
-		if err != nil {
-			m.log.Error("gossip message not sent", "to", o.To, "err", err)
-			continue
-		}
-		if len(raw) <= maxPacket {
-			// If the node is given, SendBestEffort does not take memberlist's lock.
-			if err := m.list.SendBestEffort(&n.addr, raw); err != nil {
-				m.log.Debug("gossip packet not sent", "to", o.To, "err", err)
+		if n := m.seen[o.To]; n != nil && n.alive {
+			for _, part := range packets(o.Msg) {
+				m.sendTo(n, part)
 			}
-			continue
 		}
-		select {
-		case m.reliable <- tcpMessage{to: n.addr, msg: raw}:
-		default:
-			m.log.Debug("gossip message dropped: too many wait", "to", o.To)
+	}
+}
+
+func (m *Member) sendTo(n *node, msg gossip.Message) {
+	raw, err := msg.Encode()
+	if err != nil {
+		m.log.Error("gossip message not sent", "to", n.addr.Name, "err", err)
+		return
+	}
+	if len(raw) <= maxPacket {
+		// If the node is given, SendBestEffort does not take memberlist's lock.
+		if err := m.list.SendBestEffort(&n.addr, raw); err != nil {
+			m.log.Debug("gossip packet not sent", "to", n.addr.Name, "err", err)
 		}
+		return
+	}
+	select {
+	case m.reliable <- tcpMessage{to: n.addr, msg: raw}:
+	default:
+		m.log.Debug("gossip message dropped: too many wait", "to", n.addr.Name)
 	}
 }
 

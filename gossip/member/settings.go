@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -29,6 +28,9 @@ type Settings struct {
 	// Peers are the nodes that may be members. Other nodes are refused, and their rows are dropped. The list may
 	// contain this node.
 	Peers []PeerInfo
+	// Networks are those whose rows the view has, besides the rows of this node. nil keeps the earlier choice,
+	// which is all at first.
+	Networks []swarmnet.NetworkID
 }
 
 // PeerInfo is a node that may be a member.
@@ -66,60 +68,71 @@ func (m *Member) Configure(s Settings) error {
 		m.earlyRows = nil
 		close(m.ready)
 	}
-	changed := m.setPeers(s.Peers)
-	m.speaker.Restart(gossip.Version{Epoch: s.Epoch, Start: m.start})
-	m.sendAndTick(m.speaker.Publish())
-	if changed {
-		signal(m.contact)
-	}
 	// Do not signal a change for equal settings. The caller may call Configure after each change of the view, and
 	// would otherwise wake itself.
-	if g := m.speaker.Generation(); changed || g != m.viewGen {
-		m.viewGen = g
-		m.invalidateView()
+	if first || !m.hasPeers(s.Peers) {
+		m.setPeers(s.Peers)
+		signal(m.contact)
+		m.invalidateNodes()
 	}
+	if s.Networks != nil {
+		m.speaker.Follow(s.Networks)
+	}
+	m.speaker.Restart(gossip.Version{Epoch: s.Epoch, Start: m.start})
+	m.sendAndTick(m.speaker.Publish())
+	m.signalRows()
 	return nil
 }
 
-// setPeers replaces the list of nodes and reports whether it has changed. The caller holds mu.
-func (m *Member) setPeers(peers []PeerInfo) bool {
+// hasPeers reports whether the list of nodes is the current one. The caller holds mu.
+func (m *Member) hasPeers(peers []PeerInfo) bool {
+	others := 0
+	for _, p := range peers {
+		if p.NodeID == m.cfg.NodeID {
+			continue
+		}
+		if old, ok := m.peers[p.NodeID]; !ok || old.GossipAddr != p.GossipAddr || !bytes.Equal(old.PubKey, p.PubKey) {
+			return false
+		}
+		others++
+	}
+	return others == len(m.peers)
+}
+
+// setPeers replaces the list of nodes. The caller holds mu.
+func (m *Member) setPeers(peers []PeerInfo) {
 	old := m.peers
 	m.peers = make(map[swarmnet.NodeID]PeerInfo, len(peers))
-	keys := map[swarmnet.NodeID]ed25519.PublicKey{}
+	keys := make(map[swarmnet.NodeID]ed25519.PublicKey, len(peers)+1)
+	added := false
 	for _, p := range peers {
 		if p.NodeID != m.cfg.NodeID {
 			m.peers[p.NodeID] = p
 			keys[p.NodeID] = ed25519.PublicKey(p.PubKey)
 			if _, known := old[p.NodeID]; !known {
-				m.listedSince[p.NodeID] = time.Now()
-				time.AfterFunc(contactTimeout, m.refreshView)
+				m.listedSince[p.NodeID], added = time.Now(), true
+				m.speaker.SetPeer(p.NodeID, m.alive(p.NodeID))
 			}
 		}
 	}
-	keys[m.cfg.NodeID] = m.cfg.Key.Public().(ed25519.PublicKey)
-	m.speaker.SetOwners(keys)
-	m.reachable()
-	return old == nil || !maps.EqualFunc(old, m.peers, func(a, b PeerInfo) bool {
-		return a.GossipAddr == b.GossipAddr && bytes.Equal(a.PubKey, b.PubKey)
-	})
-}
-
-// refreshView invalidates the view because time has passed.
-func (m *Member) refreshView() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.invalidateView()
-}
-
-// reachable passes the reachable nodes to the speaker. The caller holds mu.
-func (m *Member) reachable() {
-	var ids []swarmnet.NodeID
-	for id, n := range m.seen {
-		if _, ok := m.peers[id]; ok && n.alive {
-			ids = append(ids, id)
+	for id := range old {
+		if _, stays := m.peers[id]; !stays {
+			delete(m.listedSince, id)
+			m.speaker.SetPeer(id, false)
 		}
 	}
-	m.speaker.SetPeers(ids)
+	if added {
+		time.AfterFunc(contactTimeout, m.refreshNodes)
+	}
+	keys[m.cfg.NodeID] = m.cfg.Key.Public().(ed25519.PublicKey)
+	m.speaker.SetOwners(keys)
+}
+
+// refreshNodes invalidates the liveness of the nodes because time has passed.
+func (m *Member) refreshNodes() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.invalidateNodes()
 }
 
 // configureKeys updates ring to keys, with the first one for encryption. Keys that stay can decrypt at any time.

@@ -62,6 +62,12 @@ func gossipBugs() []Bug {
 		Test: Test{dir, "TestQuota"},
 		Why:  "One node fills the memory of all.",
 	}, {
+		Name: "gossip-later-network-empty", File: dir + "/table.go",
+		Old:  "		c.networks.add(s.Batch.Changes[i].Key.Network)\n",
+		New:  "		_ = i\n",
+		Test: Test{dir, "TestTheFollowedViewIsThePlainOne"},
+		Why:  "A node that learns a network misses the rows that came before.",
+	}, {
 		Name: "gossip-one-witness", File: dir + "/member/delegate.go",
 		Old:  "= 3, 2, 4",
 		New:  "= 2, 2, 4",
