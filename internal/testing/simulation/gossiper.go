@@ -17,7 +17,7 @@ const (
 	deadFirst, deadLast     = 2500 * time.Millisecond, 4 * time.Second
 	rejoinFirst, rejoinLast = 100 * time.Millisecond, 2300 * time.Millisecond
 	contactTimeout          = 5 * time.Second
-	tickPeriod              = 200 * time.Millisecond
+	tickPeriod              = 100 * time.Millisecond
 	repairPeriod            = 5 * time.Second
 	maxPacket               = 1200 // octets; larger messages use TCP
 )
