@@ -66,6 +66,7 @@ func (m *Manager) beginTerm(ctx context.Context, term uint64) (end func() error)
 // plan only when the result of the previous one is known. leaderSince is the start of the term.
 func (m *Manager) plan(ctx context.Context, leaderSince time.Time) error {
 	var keys gossipKeySchedule
+	var planners planner.Follower
 	for ctx.Err() == nil {
 		changed := m.Changed()
 		view, now := m.View(), time.Now()
@@ -73,7 +74,7 @@ func (m *Manager) plan(ctx context.Context, leaderSince time.Time) error {
 			wait(ctx, changed, time.Second)
 			continue
 		}
-		plan := planner.Run(view, now, leaderSince)
+		plan := planners.Run(view, now, leaderSince)
 		keys.extend(&plan, view, now)
 		if len(plan.Commands) > 0 {
 			progress, err := m.proposePlan(ctx, plan.Commands)

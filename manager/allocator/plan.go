@@ -8,21 +8,25 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // Run plans on a draft. It returns the time at which it must run again even if the state does not change, or zero.
-func Run(d *state.Draft) time.Time {
+func Run(d *state.Draft) time.Time { return Follow(agenda.Everything(d)) }
+
+// Follow is Run for what is on an agenda.
+func Follow(a *agenda.Agenda) time.Time {
+	d := a.Draft()
 	cluster, ok := d.View().Cluster()
 	if !ok {
 		return time.Time{}
 	}
-	p := &planner{d: d, pools: pools(cluster)}
-	p.networks()
-	p.nodes()
-	p.services()
-	p.tasks()
-	return p.due
+	p := &planner{d: d, view: d.View().Shared(), cluster: cluster}
+	due := a.Once(agenda.AllocateNetworks, p.networks)
+	due = agenda.Earlier(due, a.Once(agenda.AllocateNodes, p.nodes))
+	due = agenda.Earlier(due, p.services(a.Pass(agenda.AllocateServices, nil)))
+	return agenda.Earlier(due, p.tasks(a.Pass(agenda.AllocateTasks, nil)))
 }
 
 // pools returns the address pools of the cluster. It adds the default pool for a family without one, because networks
@@ -42,30 +46,33 @@ func pools(c swarmnet.Cluster) []swarmnet.AddrPool {
 }
 
 type planner struct {
-	d     *state.Draft
-	pools []swarmnet.AddrPool
-	due   time.Time
+	d       *state.Draft
+	view    state.Shared
+	cluster swarmnet.Cluster
+	wait    *agenda.Wait // of the current look
 }
 
 // routes returns the routes that the nodes report.
 func (p *planner) routes() []netip.Prefix {
 	var out []netip.Prefix
-	for n := range p.d.View().Nodes() {
+	for n := range p.view.Nodes() {
 		out = append(out, n.Description.Routes...)
 	}
 	return out
 }
 
 // networks allocates VNIs and subnets.
-func (p *planner) networks() {
+func (p *planner) networks(w *agenda.Wait) {
+	w.On(agenda.Networks)
 	var todo []swarmnet.Network
-	for n := range p.d.View().Networks() {
+	for n := range p.view.Networks() {
 		if !n.Allocated() {
-			todo = append(todo, n)
+			todo = append(todo, *n)
 		}
 	}
 	slices.SortFunc(todo, func(a, b swarmnet.Network) int { return cmp.Compare(a.Meta.Created, b.Meta.Created) })
 	for _, n := range todo {
+		w.On(agenda.Nodes) // their routes
 		vni, _ := n.Spec.WantedVNI()
 		if vni == 0 {
 			var ok bool
@@ -88,11 +95,11 @@ func (p *planner) subnets(n swarmnet.Network) ([]swarmnet.Subnet, bool) {
 		prefix := wish.Subnet
 		if !prefix.IsValid() {
 			var used []netip.Prefix
-			for o := range p.d.View().Networks() {
-				used = append(used, state.Prefixes(o)...)
+			for o := range p.view.Networks() {
+				used = append(used, state.Prefixes(*o)...)
 			}
 			var ok bool
-			if prefix, ok = ipam.NextBeside(p.pools, i == 1, used, p.routes()); !ok {
+			if prefix, ok = ipam.NextBeside(pools(p.cluster), i == 1, used, p.routes()); !ok {
 				return nil, false
 			}
 		}
@@ -102,15 +109,17 @@ func (p *planner) subnets(n swarmnet.Network) ([]swarmnet.Subnet, bool) {
 }
 
 // nodes gives every node with a VXLAN address an address on the ingress network.
-func (p *planner) nodes() {
+func (p *planner) nodes(w *agenda.Wait) {
+	p.wait = w
+	w.On(agenda.Networks, agenda.Nodes)
 	ingress, ok := p.d.View().IngressNetwork()
 	if !ok || !ingress.Allocated() {
 		return
 	}
 	var todo []swarmnet.Node
-	for n := range p.d.View().Nodes() {
+	for n := range p.view.Nodes() {
 		if len(n.Ingress) == 0 && n.Description.VTEP.IsValid() {
-			todo = append(todo, n)
+			todo = append(todo, *n)
 		}
 	}
 	slices.SortFunc(todo, func(a, b swarmnet.Node) int { return cmp.Compare(a.Index, b.Index) })
@@ -124,14 +133,13 @@ func (p *planner) nodes() {
 // awaitsReports returns the reason why a network gives out no address after a recovery, or "".
 func (p *planner) awaitsReports(n swarmnet.Network) string {
 	why, until := p.d.View().AwaitsReports(n, p.d.Now())
-	if why != "" && (p.due.IsZero() || until.Before(p.due)) {
-		p.due = until
-	}
+	p.wait.Until(until)
 	return why
 }
 
 // addrs chooses a free address on each subnet of a network.
 func (p *planner) addrs(n swarmnet.Network) ([]netip.Prefix, bool) {
+	p.wait.On(agenda.Addresses(n.ID), agenda.Networks, agenda.Nodes)
 	if p.awaitsReports(n) != "" {
 		return nil, false
 	}
@@ -139,9 +147,7 @@ func (p *planner) addrs(n swarmnet.Network) ([]netip.Prefix, bool) {
 	for _, sub := range n.Subnets {
 		a, due := p.d.View().FreeAddr(n.ID, sub.Prefix.Addr().Is6(), p.d.Now())
 		if !a.IsValid() {
-			if !due.IsZero() && (p.due.IsZero() || due.Before(p.due)) {
-				p.due = due
-			}
+			p.wait.Until(due)
 			return nil, false
 		}
 		out = append(out, netip.PrefixFrom(a, sub.Prefix.Bits()))

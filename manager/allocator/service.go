@@ -2,31 +2,38 @@ package allocator
 
 import (
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // services allocates the addresses and ports that the current spec of each service requests. A service keeps those that
 // it already has and still needs.
-func (p *planner) services() {
-	var todo []swarmnet.Service
-	for v := range p.d.View().Services() {
-		if v.Allocated != v.SpecVersion && !v.Removing {
-			todo = append(todo, v)
-		}
+func (p *planner) services(pass *agenda.Pass) time.Time {
+	for id := range pass.Services() {
+		pass.Look(id, func(w *agenda.Wait) {
+			if v := p.view.Service(id); v != nil && v.Allocated != v.SpecVersion && !v.Removing {
+				p.wait = w
+				p.service(*v)
+			}
+		})
 	}
-	for _, v := range todo {
-		vips, ok := p.vips(v)
-		if !ok {
-			continue // the messages of its tasks give the reason
-		}
-		ports, ok := p.ports(v)
-		if !ok {
-			continue
-		}
-		p.d.Do(state.AllocateService{ID: v.ID, Version: v.SpecVersion, VIPs: vips, Ports: ports})
+	return pass.End()
+}
+
+func (p *planner) service(v swarmnet.Service) {
+	vips, ok := p.vips(v)
+	if !ok {
+		return // the messages of its tasks give the reason
 	}
+	ports, ok := p.ports(v)
+	if !ok {
+		p.wait.On(agenda.Services)
+		return
+	}
+	p.d.Do(state.AllocateService{ID: v.ID, Version: v.SpecVersion, VIPs: vips, Ports: ports})
 }
 
 func (p *planner) vips(v swarmnet.Service) ([]swarmnet.VIP, bool) {

@@ -5,34 +5,45 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // tasks allocates the endpoints of all new tasks.
-func (p *planner) tasks() {
-	var todo []swarmnet.TaskID
-	for t := range p.d.View().WaitingTasks(swarmnet.TaskNew) {
-		if t.Desired <= swarmnet.DesireRunning {
-			todo = append(todo, t.ID)
-		}
+func (p *planner) tasks(pass *agenda.Pass) time.Time {
+	if pass.Idle() {
+		return pass.End()
 	}
-	for _, id := range todo {
+	// An allocation may take the address that a later task has waited for, which wakes its service. So the pass decides
+	// task by task.
+	for id, service := range p.view.Waiting(swarmnet.TaskNew) {
 		if p.d.Full() {
+			break
+		}
+		pass.Look(service, func(w *agenda.Wait) {
+			if t := p.view.Task(id); t.Desired <= swarmnet.DesireRunning {
+				p.wait = w
+				w.On(agenda.Networks, agenda.Nodes)
+				p.task(*t)
+			}
+		})
+	}
+	return pass.End()
+}
+
+func (p *planner) task(t swarmnet.Task) {
+	endpoints, why := p.endpoints(t)
+	if why == "" {
+		r := p.d.Do(state.AllocateTask{Task: t.ID, Endpoints: endpoints})
+		if r.Err == nil {
 			return
 		}
-		t, _ := p.d.View().Task(id)
-		endpoints, why := p.endpoints(t)
-		if why == "" {
-			if r := p.d.Do(state.AllocateTask{Task: t.ID, Endpoints: endpoints}); r.Err == nil {
-				continue
-			} else {
-				why = r.Err.Message
-			}
-		}
-		p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why})
+		why = r.Err.Message
 	}
+	p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why})
 }
 
 // endpoints returns an endpoint on each network of a task, or the reason why this is not possible.

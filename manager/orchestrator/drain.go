@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -16,36 +17,39 @@ const drainFor = state.DrainFor
 // plan, because planning does not change it.
 func (p *planner) acknowledged() uint64 {
 	if p.applied == nil {
-		least := uint64(math.MaxUint64)
-		for _, n := range p.d.View().Silent(least, p.absentFor) {
-			least = min(least, n.Applied)
-		}
+		least := p.d.View().Acknowledged(func(n swarmnet.Node, d time.Duration) bool {
+			end := p.absenceEnd(&n, d)
+			if end.After(p.now) {
+				p.appliedUntil = agenda.Earlier(p.appliedUntil, end)
+			}
+			return !end.After(p.now)
+		})
 		p.applied = &least
 	}
 	return *p.applied
 }
 
+// heard reports whether every node that is waited for has applied a revision.
+func (p *planner) heard(revision uint64) bool { return p.wait.Heard(revision, p.acknowledged()) }
+
 // serves reports whether a task runs and every node has it in its load balancers. Nodes that do not answer within
 // drainFor are ignored.
-func (p *planner) serves(t swarmnet.Task) bool {
+func (p *planner) serves(t *swarmnet.Task) bool {
 	if t.Status.State != swarmnet.TaskRunning {
 		return false
 	}
-	return !p.balanced(t) || t.Balanced <= p.acknowledged() || p.reached(t.BalancedAt.Add(drainFor))
+	return !p.balanced(t) || p.heard(t.Balanced) || p.reached(t.BalancedAt.Add(drainFor))
 }
 
 // balanced reports whether load balancers or names may lead to a task.
-func (p *planner) balanced(t swarmnet.Task) bool {
-	for range p.d.View().EndpointsByTask(t.ID) {
-		return true
-	}
-	return false
+func (p *planner) balanced(t *swarmnet.Task) bool {
+	return p.view.HasEndpoints(t.ID)
 }
 
 // end advances a task by one step towards a desired state in which it is stopped. A task gets its stop signal only
 // after every node has removed it from its load balancers, and after its drain delay. A task that cannot be in any load
 // balancer stops at once.
-func (s *service) end(t swarmnet.Task, desired swarmnet.DesiredState) {
+func (s *service) end(t *swarmnet.Task, desired swarmnet.DesiredState) {
 	p, delay := s.planner, s.drainDelay(t)
 	inBalancers := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && p.balanced(t)
 	cmd := state.SetDesired{Task: t.ID, Desired: desired}
@@ -53,13 +57,13 @@ func (s *service) end(t swarmnet.Task, desired swarmnet.DesiredState) {
 	case !inBalancers && delay == 0 || t.Desired == swarmnet.DesireReady || t.Desired >= swarmnet.DesireShutdown:
 	case t.Desired < swarmnet.DesireDraining:
 		p.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining})
-		if t, ok := p.d.View().Task(t.ID); ok && p.acknowledged() == math.MaxUint64 { // there is no node to wait for
+		if t := p.view.Task(t.ID); t != nil && p.heard(math.MaxUint64) { // there is no node to wait for
 			s.end(t, desired)
 		}
 		return
 	case delay > 0 && !p.reached(t.BalancedAt.Add(delay)):
 		return
-	case t.Balanced <= p.acknowledged():
+	case p.heard(t.Balanced):
 	case p.reached(t.BalancedAt.Add(drainFor)):
 		cmd.Note = p.drainNote(t)
 	default:
@@ -73,7 +77,7 @@ func (s *service) end(t swarmnet.Task, desired swarmnet.DesiredState) {
 //
 // The default delay ends if no other task runs and the service needs one. The successor would wait for this task while
 // the service has no backend, which is a longer gap than without the delay.
-func (s *service) drainDelay(t swarmnet.Task) time.Duration {
+func (s *service) drainDelay(t *swarmnet.Task) time.Duration {
 	switch {
 	case s.Removing || t.Status.State != swarmnet.TaskRunning || s.Spec.DrainDelay == swarmnet.NoDrainDelay:
 		return 0
@@ -84,7 +88,7 @@ func (s *service) drainDelay(t swarmnet.Task) time.Duration {
 	if delay == 0 || s.Spec.Mode.HasSlots() && s.Spec.Replicas == 0 {
 		return delay
 	}
-	for other := range s.d.View().TasksByService(s.ID) {
+	for other := range s.view.TasksByService(s.ID) {
 		if other.ID != t.ID && other.Wanted() && other.Status.State == swarmnet.TaskRunning && !s.lost(other) {
 			return delay
 		}
@@ -93,7 +97,7 @@ func (s *service) drainDelay(t swarmnet.Task) time.Duration {
 }
 
 // drainNote returns the note for a task that was stopped although some nodes may still send it connections.
-func (p *planner) drainNote(t swarmnet.Task) string {
+func (p *planner) drainNote(t *swarmnet.Task) string {
 	var names []string
 	for _, n := range p.d.View().Silent(t.Balanced, p.absentFor) {
 		names = append(names, n.Name())
@@ -108,7 +112,7 @@ func (p *planner) drainNote(t swarmnet.Task) string {
 func (s *service) endDrained(slots []*slot) {
 	for _, sl := range slots {
 		for _, t := range sl.tasks {
-			if t, ok := s.d.View().Task(t.ID); ok && t.Desired == swarmnet.DesireDraining {
+			if t := s.view.Task(t.ID); t != nil && t.Desired == swarmnet.DesireDraining {
 				s.end(t, swarmnet.DesireShutdown)
 			}
 		}

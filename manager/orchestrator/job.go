@@ -12,7 +12,7 @@ import (
 // There is no rollout, because going back would repeat an old run.
 
 // ofRun reports whether a task belongs to a job's present run.
-func ofRun(s *swarmnet.Service, t swarmnet.Task) bool { return t.SpecVersion >= s.Update.SpecVersion }
+func ofRun(s *swarmnet.Service, t *swarmnet.Task) bool { return t.SpecVersion >= s.Update.SpecVersion }
 
 // numbered returns the slots 1 to Replicas, and clears the others.
 func (s *service) numbered(all []*slot) []*slot {
@@ -32,7 +32,7 @@ func (s *service) numbered(all []*slot) []*slot {
 
 // succeeded reports whether a slot of a job has done its part of the present run.
 func (s *service) succeeded(sl *slot) bool {
-	return s.Spec.Mode.IsJob() && sl != nil && slices.ContainsFunc(sl.current(), func(t swarmnet.Task) bool {
+	return s.Spec.Mode.IsJob() && sl != nil && slices.ContainsFunc(sl.current(), func(t *swarmnet.Task) bool {
 		return t.Status.State == swarmnet.TaskComplete && ofRun(&s.Service, t)
 	})
 }
@@ -45,7 +45,7 @@ func (s *service) runJob(slots []*slot) {
 		for i, t := range sl.tasks {
 			if t.Desired <= swarmnet.DesireRunning && !ofRun(&s.Service, t) && !s.d.Full() {
 				s.stop(t)
-				sl.tasks[i], _ = s.d.View().Task(t.ID)
+				sl.tasks[i] = s.view.Task(t.ID)
 			}
 		}
 		if s.works(sl) {
@@ -71,15 +71,15 @@ func (s *service) runJob(slots []*slot) {
 
 // works reports whether a slot has a task that has not ended, or one that will be restarted.
 func (s *service) works(sl *slot) bool {
-	return slices.ContainsFunc(sl.tasks, func(t swarmnet.Task) bool {
+	return slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
 		return !t.Status.State.Terminal() ||
-			t.Desired <= swarmnet.DesireRunning && restarts(&s.Service, sl.tasks, t, s.now)
+			t.Desired <= swarmnet.DesireRunning && s.restarts(sl, t)
 	})
 }
 
 // countJob reports whether every slot of a job has succeeded. If the others have failed for good, the problems say so.
 func (c *convergence) countJob() (done bool) {
-	var failed []swarmnet.Task
+	var failed []*swarmnet.Task
 	places := 0
 	for _, sl := range slotsOf(slices.Values(c.tasks)) {
 		current := sl.current()

@@ -19,16 +19,16 @@ const (
 	reportTime = 2 * time.Second
 )
 
-func (p *planner) lost(t swarmnet.Task) bool { return p.d.View().Lost(t) }
+func (p *planner) lost(t *swarmnet.Task) bool { return p.view.Lost(t) }
 
-func (p *planner) giveUp(t swarmnet.Task) {
-	n, _ := p.d.View().Node(t.Node)
+func (p *planner) giveUp(t *swarmnet.Task) {
+	n := p.node(t.Node)
 	p.d.Do(state.GiveUpTask{Task: t.ID, Since: n.Status.Since})
 }
 
 // fenced reports whether a task has certainly stopped by itself, if no manager has answered its node after since. The
 // clock of an earlier leader may have been behind, so the time counts from the start of this term at the earliest.
-func (p *planner) fenced(t swarmnet.Task, since time.Time) bool {
+func (p *planner) fenced(t *swarmnet.Task, since time.Time) bool {
 	if p.leaderSince.After(since) {
 		since = p.leaderSince
 	}
@@ -58,32 +58,32 @@ func (s *service) giveUpLost(sl *slot, removed bool) {
 		up := removed
 		switch t.Spec.OnNodeLoss() {
 		case swarmnet.NodeLossFence:
-			n, _ := s.d.View().Node(t.Node)
+			n := s.node(t.Node)
 			up = s.fenced(t, n.Status.Since)
 		case swarmnet.NodeLossReplace:
 			// The successor of a task with data or with kept addresses cannot be taken back.
 			up = up || t.Desired > swarmnet.DesireRunning || s.Spec.KeepAddresses ||
-				slices.ContainsFunc(sl.tasks[i+1:], func(next swarmnet.Task) bool {
+				slices.ContainsFunc(sl.tasks[i+1:], func(next *swarmnet.Task) bool {
 					placed := t.Spec.HasData() && next.Status.State >= swarmnet.TaskAssigned
 					return next.Wanted() && (placed || next.Status.State == swarmnet.TaskRunning)
 				})
 		}
 		if up {
 			s.giveUp(t)
-			sl.tasks[i], _ = s.d.View().Task(t.ID)
+			sl.tasks[i] = s.view.Task(t.ID)
 		}
 	}
 }
 
 // replaceable reports whether a task is lost, and its slot gets another task meanwhile.
-func (s *service) replaceable(t swarmnet.Task) bool {
+func (s *service) replaceable(t *swarmnet.Task) bool {
 	return t.Spec.OnNodeLoss() == swarmnet.NodeLossReplace && t.Spec.Restart.Condition != swarmnet.RestartNone &&
 		s.lost(t)
 }
 
 // choose returns the task to keep, if a slot has two with the current spec. This happens if a node returns after its
 // task has got a successor. If it is too early to tell, it returns false.
-func (s *service) choose(older, newer swarmnet.Task) (swarmnet.Task, bool) {
+func (s *service) choose(older, newer *swarmnet.Task) (*swarmnet.Task, bool) {
 	switch {
 	case older.Status.State.Terminal() || s.drained(older):
 		return newer, true
@@ -92,6 +92,6 @@ func (s *service) choose(older, newer swarmnet.Task) (swarmnet.Task, bool) {
 	case newer.Status.State < swarmnet.TaskAssigned || newer.Status.State.Terminal():
 		return older, true
 	}
-	n, _ := s.d.View().Node(older.Node)
+	n := s.node(older.Node)
 	return older, s.reached(n.Status.Since.Add(reportTime))
 }

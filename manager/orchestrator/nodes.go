@@ -14,25 +14,30 @@ const reconnectTime = 10 * time.Second
 // absentFor reports whether a node has had no session for d, and could have opened one since the start of the leader's
 // term.
 func (p *planner) absentFor(n swarmnet.Node, d time.Duration) bool {
+	return p.reached(p.absenceEnd(&n, d))
+}
+
+// absenceEnd returns the time from which absentFor holds.
+func (p *planner) absenceEnd(n *swarmnet.Node, d time.Duration) time.Time {
 	end := n.Status.Since.Add(d)
 	if again := p.leaderSince.Add(min(d, reconnectTime)); again.After(end) {
 		end = again
 	}
-	return p.reached(end)
+	return end
 }
 
 // nodes marks nodes as down that were absent for too long. It also closes sessions whose manager is gone.
 func (p *planner) nodes() {
-	var away, silent, lost []swarmnet.Node
+	var away, silent, lost []*swarmnet.Node
 	up := 0
-	for n := range p.d.View().Nodes() {
+	for n := range p.view.Nodes() {
 		switch n.Status.State {
 		case swarmnet.NodeDisconnected:
 			up++
 			if n.Status.Stopping == swarmnet.StopsNothing {
 				silent = append(silent, n)
 			}
-			if p.absentFor(n, p.clusterSpec.DownAfter) && p.reached(n.Status.Awaited) {
+			if p.absentFor(*n, p.clusterSpec.DownAfter) && p.reached(n.Status.Awaited) {
 				away = append(away, n)
 			}
 		case swarmnet.NodeReady:
@@ -55,7 +60,7 @@ func (p *planner) nodes() {
 }
 
 // await gives nodes more time, but only once. It reports whether any has got it.
-func (p *planner) await(nodes []swarmnet.Node) (changed bool) {
+func (p *planner) await(nodes []*swarmnet.Node) (changed bool) {
 	for _, n := range nodes {
 		if n.Status.Awaited.IsZero() && p.d.View().Level() >= swarmnet.SlotLevel {
 			changed = p.d.Do(state.AwaitNode{Node: n.ID}).Changed || changed
@@ -65,14 +70,14 @@ func (p *planner) await(nodes []swarmnet.Node) (changed bool) {
 }
 
 // managerGone reports whether the manager with a node's session is down, or would be if it were not awaited.
-func (p *planner) managerGone(n swarmnet.Node) bool {
-	m, ok := p.d.View().Node(n.Status.Manager)
+func (p *planner) managerGone(n *swarmnet.Node) bool {
+	m := p.view.Node(n.Status.Manager)
 	switch {
-	case !ok:
+	case m == nil:
 		return true
 	case n.Meta.Updated > m.Meta.Updated: // a restarted manager accepts sessions before its own node has one
 		return false
 	}
 	awaited := m.Status.State == swarmnet.NodeDisconnected && !m.Status.Awaited.IsZero()
-	return m.Status.State == swarmnet.NodeDown || awaited && p.absentFor(m, p.clusterSpec.DownAfter)
+	return m.Status.State == swarmnet.NodeDown || awaited && p.absentFor(*m, p.clusterSpec.DownAfter)
 }

@@ -4,39 +4,53 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // Run plans on a draft. It returns the time at which it must run again even if the state does not change, or zero.
 // leaderSince is the start of the leader's term, which gives nodes without a session some time to open one.
 func Run(d *state.Draft, leaderSince time.Time) time.Time {
+	return Follow(agenda.Everything(d), leaderSince)
+}
+
+// Follow is Run for what is on an agenda.
+func Follow(a *agenda.Agenda, leaderSince time.Time) time.Time {
+	d := a.Draft()
 	cluster, ok := d.View().Cluster()
 	if !ok {
 		return time.Time{}
 	}
-	p := &planner{d: d, now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec}
-	p.nodes()
-	p.removeRejoined()
-	var ids []swarmnet.ServiceID
-	for v := range d.View().Services() {
-		ids = append(ids, v.ID)
-	}
-	for _, id := range ids {
-		if !d.Full() {
+	p := &planner{d: d, view: d.View().Shared(), now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec}
+	due := a.Once(agenda.WatchNodes, func(w *agenda.Wait) {
+		p.wait = w
+		w.On(agenda.Nodes)
+		p.nodes()
+		p.removeRejoined()
+	})
+	pass := a.Pass(agenda.Orchestrate, p.acknowledged)
+	for id := range pass.Services() {
+		pass.Look(id, func(w *agenda.Wait) {
+			p.wait = w
 			p.service(id)
-		}
+		})
 	}
-	return p.due
+	if pass.Listens() {
+		due = agenda.Earlier(due, p.appliedUntil)
+	}
+	return agenda.Earlier(due, pass.End())
 }
 
 type planner struct {
 	d           *state.Draft
+	view        state.Shared
 	now         time.Time
 	leaderSince time.Time
 	clusterSpec swarmnet.ClusterSpec
-	due         time.Time
-	// applied caches the result of acknowledged.
-	applied *uint64
+	wait        *agenda.Wait // of the current look
+	// applied caches the result of acknowledged. At appliedUntil, a node ceases to be waited for.
+	applied      *uint64
+	appliedUntil time.Time
 }
 
 // reached reports whether t has passed. If not, Run will be called again at t.
@@ -44,8 +58,16 @@ func (p *planner) reached(t time.Time) bool {
 	if !t.After(p.now) {
 		return true
 	}
-	if p.due.IsZero() || t.Before(p.due) {
-		p.due = t
-	}
+	p.wait.Until(t)
 	return false
+}
+
+var noNodeAtAll swarmnet.Node
+
+// node returns a node, or an empty one if it does not exist.
+func (p *planner) node(id swarmnet.NodeID) *swarmnet.Node {
+	if n := p.view.Node(id); n != nil {
+		return n
+	}
+	return &noNodeAtAll
 }

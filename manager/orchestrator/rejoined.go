@@ -15,9 +15,9 @@ func (p *planner) removeRejoined() {
 		name string
 		addr netip.Addr
 	}
-	hostOf := func(n swarmnet.Node) host { return host{n.Description.Hostname, n.Description.VTEP} }
-	var absent []swarmnet.Node
-	for n := range p.d.View().Nodes() {
+	hostOf := func(n *swarmnet.Node) host { return host{n.Description.Hostname, n.Description.VTEP} }
+	var absent []*swarmnet.Node
+	for n := range p.view.Nodes() {
 		worker := n.Spec.Role == swarmnet.RoleWorker && n.Role == swarmnet.RoleWorker && n.RaftID == 0
 		if worker && n.Status.State != swarmnet.NodeReady && n.Description.VTEP.IsValid() {
 			absent = append(absent, n)
@@ -27,7 +27,7 @@ func (p *planner) removeRejoined() {
 		return
 	}
 	joined := map[host]uint64{}
-	for n := range p.d.View().Nodes() {
+	for n := range p.view.Nodes() {
 		if n.Status.State == swarmnet.NodeReady {
 			joined[hostOf(n)] = max(joined[hostOf(n)], n.Meta.Created)
 		}

@@ -13,9 +13,9 @@ const (
 )
 
 // restart reports whether a task that has ended gets a successor, and from which time on.
-func (s *service) restart(sl *slot, t swarmnet.Task) (time.Time, bool) {
+func (s *service) restart(sl *slot, t *swarmnet.Task) (time.Time, bool) {
 	switch {
-	case !restarts(&s.Service, sl.tasks, t, s.now):
+	case !s.restarts(sl, t):
 		return time.Time{}, false
 	case endedWithNode(t):
 		return time.Time{}, true // the task itself did not fail
@@ -31,8 +31,21 @@ func (s *service) restart(sl *slot, t swarmnet.Task) (time.Time, bool) {
 	return t.Meta.UpdatedAt.Add(max(t.Spec.Restart.Delay, min(pause, mostPullPause))), true
 }
 
+// restarts is like the function of that name. After a refusal it asks for another look when an attempt leaves the window.
+func (s *service) restarts(sl *slot, t *swarmnet.Task) bool {
+	if restarts(&s.Service, sl.tasks, t, s.now) {
+		return true
+	}
+	if policy := t.Spec.Restart; policy.Window > 0 && policy.MaxAttempts > 0 {
+		for _, o := range sl.tasks {
+			s.reached(o.Meta.UpdatedAt.Add(policy.Window))
+		}
+	}
+	return false
+}
+
 // restarts reports whether the policy gives a successor to t, which has ended. slot has all tasks of its slot.
-func restarts(s *swarmnet.Service, slot []swarmnet.Task, t swarmnet.Task, now time.Time) bool {
+func restarts(s *swarmnet.Service, slot []*swarmnet.Task, t *swarmnet.Task, now time.Time) bool {
 	policy := t.Spec.Restart
 	onlyFailed := policy.Condition == swarmnet.RestartOnFailure || s.Spec.Mode.IsJob()
 	switch {
@@ -56,10 +69,10 @@ func restarts(s *swarmnet.Service, slot []swarmnet.Task, t swarmnet.Task, now ti
 	return ended <= policy.MaxAttempts
 }
 
-func endedWithNode(t swarmnet.Task) bool {
+func endedWithNode(t *swarmnet.Task) bool {
 	return t.Status.State == swarmnet.TaskOrphaned || t.Status.Err == swarmnet.NodeRestarted
 }
 
-func lacksImage(t swarmnet.Task) bool {
+func lacksImage(t *swarmnet.Task) bool {
 	return t.Status.State == swarmnet.TaskRejected && t.Status.Message == swarmnet.ImageMissingMessage
 }

@@ -34,11 +34,11 @@ func (r *rollout) spend() { r.budget-- }
 
 // down reports whether a slot should have a running task, but has none on a connected node.
 func (s *service) down(sl *slot) bool {
-	return !slices.ContainsFunc(sl.tasks, func(t swarmnet.Task) bool {
+	return !slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
 		if t.Desired > swarmnet.DesireRunning || t.Status.State != swarmnet.TaskRunning {
 			return t.Desired <= swarmnet.DesireRunning && t.Status.State == swarmnet.TaskComplete
 		}
-		n, _ := s.d.View().Node(t.Node)
+		n := s.node(t.Node)
 		return n.Status.State == swarmnet.NodeReady
 	})
 }
@@ -92,7 +92,7 @@ func (s *service) rollout(slots []*slot) *rollout {
 	}
 	for _, sl := range slots {
 		if sl.frozen {
-			r.stale = r.stale || slices.ContainsFunc(sl.current(), func(t swarmnet.Task) bool { return !s.upToDate(t) })
+			r.stale = r.stale || slices.ContainsFunc(sl.current(), func(t *swarmnet.Task) bool { return !s.upToDate(t) })
 			continue
 		}
 		failed, pending := s.progress(sl, cfg, r)
@@ -147,7 +147,7 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 
 // rolled reports whether a service's rollout has made a task. The spec may have changed since in ways that replace no
 // task.
-func rolled(s *swarmnet.Service, t swarmnet.Task) bool {
+func rolled(s *swarmnet.Service, t *swarmnet.Task) bool {
 	return t.SpecVersion >= cmp.Or(s.Update.SpecVersion, s.SpecVersion)
 }
 
@@ -197,7 +197,7 @@ func (s *service) trim(slots []*slot) {
 		limit = s.planner.clusterSpec.TaskHistory
 	}
 	for _, sl := range slots {
-		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t swarmnet.Task) bool {
+		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *swarmnet.Task) bool {
 			return !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning
 		})
 		surplus := len(ended) - int(limit)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -17,11 +18,11 @@ import (
 type slot struct {
 	number uint32
 	node   swarmnet.NodeID
-	tasks  []swarmnet.Task
+	tasks  []*swarmnet.Task
 	frozen bool // the node accepts no new tasks now, so the existing task is not replaced
 }
 
-func (s *slot) current() (out []swarmnet.Task) {
+func (s *slot) current() (out []*swarmnet.Task) {
 	for i := range s.tasks {
 		if s.tasks[i].Desired <= swarmnet.DesireRunning {
 			out = append(out, s.tasks[i])
@@ -31,7 +32,7 @@ func (s *slot) current() (out []swarmnet.Task) {
 }
 
 func (s *slot) hasCurrent() bool {
-	return slices.ContainsFunc(s.tasks, func(t swarmnet.Task) bool { return t.Desired <= swarmnet.DesireRunning })
+	return slices.ContainsFunc(s.tasks, func(t *swarmnet.Task) bool { return t.Desired <= swarmnet.DesireRunning })
 }
 
 // service plans the tasks of one service.
@@ -54,7 +55,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		}
 		return
 	}
-	all := slotsOf(p.d.View().TasksByService(id))
+	all := slotsOf(p.view.TasksByService(id))
 	if v.Removing {
 		s.remove(all)
 		return
@@ -89,7 +90,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 }
 
 // slotsOf groups the tasks of a service by slot. They come in the order of state.TasksByService.
-func slotsOf(tasks iter.Seq[swarmnet.Task]) []*slot {
+func slotsOf(tasks iter.Seq[*swarmnet.Task]) []*slot {
 	var out []*slot
 	byNode := map[swarmnet.NodeID]*slot{}
 	for t := range tasks {
@@ -105,9 +106,6 @@ func slotsOf(tasks iter.Seq[swarmnet.Task]) []*slot {
 			sl = out[len(out)-1]
 		default:
 			sl = &slot{number: t.Slot}
-			if len(out) > 0 { // slots mostly have equally many tasks, and growing a list of tasks leaves much garbage
-				sl.tasks = make([]swarmnet.Task, 0, len(out[len(out)-1].tasks))
-			}
 			out = append(out, sl)
 		}
 		sl.tasks = append(sl.tasks, t)
@@ -134,10 +132,10 @@ func (s *service) clear(sl *slot) (left bool) {
 		if t.Desired < swarmnet.DesireRemove {
 			s.end(t, swarmnet.DesireRemove)
 		}
-		if t, ok := s.d.View().Task(t.ID); ok && t.Status.State.Terminal() {
+		if t := s.view.Task(t.ID); t != nil && t.Status.State.Terminal() {
 			s.d.Do(state.RemoveTask{ID: t.ID})
 		} else {
-			left = left || ok
+			left = left || t != nil
 		}
 	}
 	return left
@@ -243,10 +241,11 @@ func (s *service) followNodes(slots []*slot) []*slot {
 	}
 	matches := s.Spec.Task.Placement.Matcher()
 	var out []*slot
-	for n := range s.d.View().Nodes() {
+	s.wait.On(agenda.Nodes)
+	for n := range s.view.Nodes() {
 		sl := byNode[n.ID]
 		has := sl != nil && sl.hasCurrent()
-		keep := !empties(n) && matches(n)
+		keep := !empties(n) && matches(*n)
 		may := keep && n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
 		if n.Status.State == swarmnet.NodeDown && n.Spec.Availability != swarmnet.AvailabilityDrain {
 			delete(byNode, n.ID) // its task stays, and is replaced only if the node returns without it
@@ -285,6 +284,6 @@ func (s *service) create(sl *slot, desired swarmnet.DesiredState, notBefore time
 	s.d.Do(state.CreateTask{Task: t})
 }
 
-func (s *service) stop(t swarmnet.Task) {
+func (s *service) stop(t *swarmnet.Task) {
 	s.end(t, swarmnet.DesireShutdown)
 }

@@ -12,34 +12,34 @@ import (
 // reconcile compares the tasks of one slot with the current spec, and plans the changes.
 func (s *service) reconcile(sl *slot) {
 	var best *swarmnet.Task // the current task that matches the current spec
-	var olds []swarmnet.Task
+	var olds []*swarmnet.Task
 	for _, t := range sl.current() {
 		switch {
 		case s.replaceable(t):
 		case !s.upToDate(t):
 			olds = append(olds, t)
 		case best == nil:
-			best = &t
+			best = t
 		default:
-			keep, ok := s.choose(*best, t)
+			keep, ok := s.choose(best, t)
 			switch {
 			case !ok:
 				return
 			case keep.ID == t.ID:
-				s.stop(*best)
+				s.stop(best)
 			case t.Status.State < swarmnet.TaskAssigned:
 				s.end(t, swarmnet.DesireRemove)
 			default:
 				s.stop(t)
 			}
-			best = &keep
+			best = keep
 		}
 	}
 	switch {
 	case best != nil:
-		s.maintain(sl, *best)
+		s.maintain(sl, best)
 		for _, t := range olds {
-			if s.relieves(*best, t) {
+			if s.relieves(best, t) {
 				s.stop(t)
 			}
 		}
@@ -52,7 +52,7 @@ func (s *service) reconcile(sl *slot) {
 }
 
 // relieves reports whether an old task may stop now, because next takes its place.
-func (s *service) relieves(next, old swarmnet.Task) bool {
+func (s *service) relieves(next, old *swarmnet.Task) bool {
 	switch {
 	case s.roll.order == swarmnet.StartFirst:
 		return s.serves(next)
@@ -66,13 +66,13 @@ func (s *service) relieves(next, old swarmnet.Task) bool {
 }
 
 // stays reports whether an old task goes on serving when it gets a successor: until that serves, or has its image.
-func (s *service) stays(old swarmnet.Task) bool {
+func (s *service) stays(old *swarmnet.Task) bool {
 	if old.Status.State != swarmnet.TaskRunning || s.lost(old) {
 		return false
 	}
-	n, _ := s.d.View().Node(old.Node)
+	n := s.node(old.Node)
 	return s.roll.order == swarmnet.StartFirst && !empties(n) ||
-		s.Spec.Task.Container != nil && s.d.View().Prepares(n) && !empties(n)
+		s.Spec.Task.Container != nil && s.d.View().Prepares(*n) && !empties(n)
 }
 
 // first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
@@ -85,10 +85,9 @@ func (s *service) first(sl *slot) swarmnet.DesiredState {
 
 // blocks reports whether a task prevents the next one of its slot from running. During a start-first update, only tasks
 // that must stop do so.
-func (s *service) blocks(t swarmnet.Task) bool {
-	t, ok := s.d.View().Task(t.ID) // the current plan may have ended it
-	switch {
-	case !ok:
+func (s *service) blocks(t *swarmnet.Task) bool {
+	switch t = s.view.Task(t.ID); { // the current plan may have ended it
+	case t == nil:
 		return false
 	case t.Status.State == swarmnet.TaskOrphaned && t.Spec.OnNodeLoss() == swarmnet.NodeLossFence:
 		_, member := s.d.View().Node(t.Node) // the removal of a node gives its tasks up at once
@@ -101,7 +100,7 @@ func (s *service) blocks(t swarmnet.Task) bool {
 
 // maintain handles a task that matches the current spec: it replaces the task after its end or if its node is drained,
 // and starts it when it may run.
-func (s *service) maintain(sl *slot, t swarmnet.Task) {
+func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 	switch {
 	case t.Status.State.Terminal():
 		// A successor would pull at once, although it may not start yet.
@@ -111,7 +110,7 @@ func (s *service) maintain(sl *slot, t swarmnet.Task) {
 	case s.drained(t):
 		s.replaceTask(sl, t, time.Time{})
 	case t.Desired == swarmnet.DesireReady:
-		others := slices.ContainsFunc(sl.tasks, func(o swarmnet.Task) bool { return o.ID != t.ID && s.blocks(o) })
+		others := slices.ContainsFunc(sl.tasks, func(o *swarmnet.Task) bool { return o.ID != t.ID && s.blocks(o) })
 		if s.reached(t.NotBefore) && !others && !s.unknownWriter() {
 			s.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireRunning})
 		}
@@ -119,7 +118,7 @@ func (s *service) maintain(sl *slot, t swarmnet.Task) {
 }
 
 // replaceTask stops a task and creates its successor, which must not run before notBefore.
-func (s *service) replaceTask(sl *slot, t swarmnet.Task, notBefore time.Time) {
+func (s *service) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.Time) {
 	s.stop(t)
 	desired := s.first(sl)
 	if !s.reached(notBefore) {
@@ -130,19 +129,18 @@ func (s *service) replaceTask(sl *slot, t swarmnet.Task, notBefore time.Time) {
 	s.create(sl, desired, notBefore)
 }
 
-func (s *service) drained(t swarmnet.Task) bool {
-	n, ok := s.d.View().Node(t.Node)
-	return ok && t.Slot != 0 && empties(n)
+func (s *service) drained(t *swarmnet.Task) bool {
+	return t.Slot != 0 && empties(s.node(t.Node))
 }
 
 // empties reports whether the tasks of a node must stop.
-func empties(n swarmnet.Node) bool {
+func empties(n *swarmnet.Node) bool {
 	return n.Spec.Availability == swarmnet.AvailabilityDrain || n.Status.Stopping == swarmnet.StopsHost
 }
 
 // replaceOld handles a slot in which all tasks have an older spec. If the last task has ended and must be restarted,
 // its successor gets the new spec. A running task is replaced when the rollout reaches the slot.
-func (s *service) replaceOld(sl *slot, olds []swarmnet.Task) {
+func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	last := olds[len(olds)-1]
 	var at time.Time
 	must := !last.Status.State.Terminal() && s.drained(last)
@@ -151,7 +149,7 @@ func (s *service) replaceOld(sl *slot, olds []swarmnet.Task) {
 			at = time.Time{} // the new spec may have another image
 		}
 	}
-	leave := func(tasks []swarmnet.Task) {
+	leave := func(tasks []*swarmnet.Task) {
 		for _, t := range tasks {
 			if !s.stays(t) {
 				s.stop(t)
@@ -182,7 +180,7 @@ type upToDateKey struct {
 
 // upToDate reports whether a task matches the current spec. This is also the case if it was created from an older spec
 // that leads to the same tasks.
-func (s *service) upToDate(t swarmnet.Task) bool {
+func (s *service) upToDate(t *swarmnet.Task) bool {
 	if s.Spec.Mode.IsJob() {
 		return ofRun(&s.Service, t)
 	}
@@ -198,7 +196,7 @@ func (s *service) upToDate(t swarmnet.Task) bool {
 	return clean
 }
 
-func (s *service) alike(t swarmnet.Task, held bool) bool {
+func (s *service) alike(t *swarmnet.Task, held bool) bool {
 	if !reflect.DeepEqual(t.Spec, s.Spec.Task) || !reflect.DeepEqual(t.Networks, s.Spec.Networks) {
 		return false
 	}

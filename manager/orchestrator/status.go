@@ -18,7 +18,7 @@ const noNode = "no connected node may run it: see its constraints and the nodes'
 // convergence computes the status of a service.
 type convergence struct {
 	swarmnet.Service
-	tasks []swarmnet.Task
+	tasks []*swarmnet.Task
 	names map[swarmnet.NodeID]string
 	down  map[swarmnet.NodeID]bool
 	// encrypted is set if one of the service's networks is.
@@ -41,8 +41,11 @@ func StatusIn(v *state.State, s swarmnet.Service, tasks []swarmnet.Task, nodes [
 }
 
 func status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node, encrypted bool) swarmnet.ServiceStatus {
-	c := &convergence{Service: s, tasks: tasks, names: map[swarmnet.NodeID]string{}, encrypted: encrypted}
-	c.down = map[swarmnet.NodeID]bool{}
+	c := &convergence{Service: s, names: map[swarmnet.NodeID]string{}, encrypted: encrypted}
+	c.down, c.tasks = map[swarmnet.NodeID]bool{}, make([]*swarmnet.Task, len(tasks))
+	for i := range tasks {
+		c.tasks[i] = &tasks[i]
+	}
 	for _, n := range nodes {
 		c.names[n.ID], c.down[n.ID] = n.Name(), n.Status.State == swarmnet.NodeDown
 	}
@@ -96,7 +99,7 @@ func (c *convergence) countTasks() (done bool) {
 }
 
 // updated reports whether the rollout no longer replaces a task.
-func (c *convergence) updated(t swarmnet.Task) bool {
+func (c *convergence) updated(t *swarmnet.Task) bool {
 	switch {
 	case c.Spec.Mode.IsJob():
 		return ofRun(&c.Service, t)
@@ -113,13 +116,14 @@ func (c *convergence) findTaskProblems(updating bool) {
 		slot uint32
 		node swarmnet.NodeID
 	}
-	at := func(t swarmnet.Task) place {
+	at := func(t *swarmnet.Task) place {
 		if t.Slot != 0 {
 			return place{slot: t.Slot}
 		}
 		return place{node: t.Node}
 	}
-	current, failed, lost := map[place]swarmnet.Task{}, map[place]swarmnet.Task{}, map[place]swarmnet.Task{}
+	type byPlace = map[place]*swarmnet.Task
+	current, failed, lost := byPlace{}, byPlace{}, byPlace{}
 	var order []place
 	drains, delay := map[place]bool{}, cmp.Or(c.Spec.DrainDelay, c.Spec.DefaultDrainDelay())
 	for _, t := range c.tasks { // within a place, the newest is last
@@ -169,7 +173,7 @@ func (c *convergence) findTaskProblems(updating bool) {
 	}
 }
 
-func (c *convergence) taskProblem(t swarmnet.Task, reason string, failed bool) {
+func (c *convergence) taskProblem(t *swarmnet.Task, reason string, failed bool) {
 	c.problem(swarmnet.ServiceProblem{Reason: reason, Failed: failed, Task: t.ID, TaskName: t.Name(), TaskState: t.Status.State, Node: t.Node, NodeName: c.names[t.Node]})
 }
 
@@ -258,7 +262,7 @@ func notApplied(f swarmnet.PartFailure) string {
 // publishes reports whether the service should have a port on a node.
 func (c *convergence) publishes(node swarmnet.NodeID, d swarmnet.DegradedPort) bool {
 	same := func(p swarmnet.PortSpec) bool { return p.Published == d.Published && p.Protocol == d.Protocol }
-	return slices.ContainsFunc(c.IngressPorts(), same) || slices.ContainsFunc(c.tasks, func(t swarmnet.Task) bool {
+	return slices.ContainsFunc(c.IngressPorts(), same) || slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool {
 		return t.Node == node && t.Wanted() && slices.ContainsFunc(t.Ports, same)
 	})
 }
@@ -273,7 +277,7 @@ func (c *convergence) needs(node swarmnet.NodeID, part string) bool {
 	case swarmnet.PartPorts:
 		return len(c.Spec.Ports) > 0
 	}
-	return slices.ContainsFunc(c.tasks, func(t swarmnet.Task) bool {
+	return slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool {
 		return t.Node == node && part == swarmnet.PartSandbox(strings.TrimSuffix(t.Name(), string(t.ID))+swarmnet.ShortID(t.ID))
 	})
 }

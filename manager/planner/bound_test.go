@@ -10,7 +10,7 @@ func TestLargePlanComesInParts(t *testing.T) {
 	const replicas = commands + 100
 	c := big(t, 1, replicas, 2)
 	for plans := 1; ; plans++ {
-		r := Run(c.s, c.now, c.leaderSince)
+		r := c.run()
 		if len(r.Commands) > 2*commands || plans > 10 {
 			t.Fatalf("plan %d has %d commands", plans, len(r.Commands))
 		}

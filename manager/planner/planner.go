@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/allocator"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -30,21 +31,39 @@ type Result struct {
 // term. Before that, nodes may have had no manager to open a session with, so they get some time for it from then on.
 // If leaderSince is zero, only the length of an absence counts.
 func Run(s *state.State, now, leaderSince time.Time) Result {
-	d := state.NewDraft(s, now)
-	cluster, _ := s.Cluster()
+	return run(agenda.Everything(state.NewDraft(s, now)), leaderSince)
+}
+
+// Follower plans like Run, but looks only at what the changes since its last plan concern, and at what has a timer that
+// is due. It is only a cache: the result does not depend on the states that it has seen, nor on what became of its
+// commands. The zero value is ready for use. It is not safe for concurrent use.
+type Follower struct{ agenda agenda.Agenda }
+
+// Run returns what the function Run returns.
+func (f *Follower) Run(s *state.State, now, leaderSince time.Time) Result {
+	f.agenda.Begin(s, now, leaderSince)
+	return run(&f.agenda, leaderSince)
+}
+
+func run(a *agenda.Agenda, leaderSince time.Time) Result {
+	d := a.Draft()
+	cluster, _ := d.View().Cluster()
 	d.Bound(commands, limits.MaxTasks(cluster))
 	for range rounds {
 		before := len(d.Commands())
-		next := orchestrator.Run(d, leaderSince)
+		next := orchestrator.Follow(a, leaderSince)
 		if !d.Full() {
-			next = earlier(next, allocator.Run(d))
+			next = agenda.Earlier(next, allocator.Follow(a))
 		}
 		if d.Full() {
 			break
 		}
-		scheduler.Run(d)
+		scheduler.Follow(a)
 		endRootRotation(d)
-		d.Do(state.PruneSecrets{}) // it finds nothing below the feature level of secrets
+		a.Once(agenda.PruneSecrets, func(w *agenda.Wait) {
+			w.On(agenda.Secrets, agenda.SecretUsers)
+			d.Do(state.PruneSecrets{}) // it finds nothing below the feature level of secrets
+		})
 		if d.Full() {
 			break
 		}
@@ -53,13 +72,6 @@ func Run(s *state.State, now, leaderSince time.Time) Result {
 		}
 	}
 	return Result{Commands: d.Commands()}
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // Plan returns the commands to propose now.

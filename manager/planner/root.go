@@ -8,8 +8,8 @@ func endRootRotation(d *state.Draft) {
 	if !c.CA.Rotating() {
 		return
 	}
-	for n := range d.View().Nodes() {
-		if c.CA.Awaits(n) {
+	for n := range d.View().Shared().Nodes() {
+		if c.CA.Awaits(*n) {
 			return
 		}
 	}

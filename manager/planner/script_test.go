@@ -40,6 +40,7 @@ type cluster struct {
 	mute map[swarmnet.NodeID]bool
 	// leaderSince is the start of the current leader's term.
 	leaderSince time.Time
+	follower    Follower
 }
 
 // logged is a log entry with its results and changes.
@@ -125,7 +126,7 @@ func (c *cluster) plan() int {
 	c.t.Helper()
 	total := 0
 	for range 20 {
-		r := Run(c.s, c.now, c.leaderSince)
+		r := c.run()
 		total += len(r.Commands)
 		if len(r.Commands) == 0 {
 			return total
@@ -207,7 +208,7 @@ func (c *cluster) settle() {
 }
 
 func (c *cluster) due() (time.Time, bool) {
-	next := Run(c.s, c.now, c.leaderSince).Next
+	next := c.run().Next
 	return next, !next.IsZero()
 }
 

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"iter"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -16,9 +15,9 @@ const (
 )
 
 // failures returns the weight of the recent failures on each node, for one version of a service's spec.
-func failures(tasks iter.Seq[swarmnet.Task], version uint64, now time.Time) map[swarmnet.NodeID]int {
+func failures(tasks []*swarmnet.Task, version uint64, now time.Time) map[swarmnet.NodeID]int {
 	weights := map[swarmnet.NodeID]int{}
-	for t := range tasks {
+	for _, t := range tasks {
 		switch {
 		case t.SpecVersion != version || now.Sub(t.Meta.UpdatedAt) > failureMemory:
 		case t.Status.State == swarmnet.TaskRejected:

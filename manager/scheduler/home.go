@@ -4,12 +4,11 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // placeAtHome assigns a task to the node with its slot's data, or lets it wait for that node. It returns false if the
 // task may run anywhere.
-func (p *planner) placeAtHome(t swarmnet.Task) bool {
+func (p *planner) placeAtHome(t *swarmnet.Task) bool {
 	if t.Slot == 0 || !t.Spec.HasData() {
 		return false
 	}
@@ -18,25 +17,29 @@ func (p *planner) placeAtHome(t swarmnet.Task) bool {
 		return false
 	}
 	g := p.group(t)
-	n, member := p.d.View().Node(slot.Node)
+	i, member := p.numbers[slot.Node]
+	n := &swarmnet.Node{ID: slot.Node}
+	if member {
+		n = p.nodes[i]
+	}
 	why, passing := "", false
 	switch {
 	case !member:
-		n.ID, why = slot.Node, "it was removed"
-	case !slices.ContainsFunc(g.match, func(m swarmnet.Node) bool { return m.ID == n.ID }):
+		why = "it was removed"
+	case !slices.Contains(g.match, i):
 		why = "it does not meet the constraints"
 	default:
-		why, passing = p.unfit(t, n), p.soonFit(t, n)
+		why, passing = p.unfit(t, i), p.soonFit(t, n)
 	}
 	switch {
 	case why == "":
-		if p.assign(t, n.ID) && g.homes == nil {
+		if p.assign(t, i) && g.homes == nil {
 			g.load.Add(n.ID, 1)
 		}
 	case passing && n.Status.State == swarmnet.NodeReady || passing && !t.Spec.Pinned():
-		p.d.Do(state.SetTaskMessage{Task: t.ID, Message: "waiting for node " + n.Name() + ": " + why})
+		p.explain(t, "waiting for node "+n.Name()+": "+why)
 	case t.Spec.Pinned():
-		p.d.Do(state.SetTaskMessage{Task: t.ID, Message: t.WaitsFor(n.Name(), why)})
+		p.explain(t, t.WaitsFor(n.Name(), why))
 	default:
 		return false
 	}
@@ -44,14 +47,14 @@ func (p *planner) placeAtHome(t swarmnet.Task) bool {
 }
 
 // soonFit reports whether a node is only disconnected, or still has a task of the slot that holds ports or resources.
-func (p *planner) soonFit(t swarmnet.Task, n swarmnet.Node) bool {
+func (p *planner) soonFit(t *swarmnet.Task, n *swarmnet.Node) bool {
 	switch {
 	case n.Spec.Availability != swarmnet.AvailabilityActive || n.Status.Stopping == swarmnet.StopsHost:
 		return false
 	case n.Status.State != swarmnet.NodeReady:
 		return n.Status.State == swarmnet.NodeDisconnected
 	}
-	for o := range p.d.View().TasksBySlot(t.Service, t.Slot) {
+	for o := range p.view.TasksBeside(t) {
 		if o.Node == n.ID && !o.Status.State.Terminal() {
 			return true
 		}
@@ -61,9 +64,9 @@ func (p *planner) soonFit(t swarmnet.Task, n swarmnet.Node) bool {
 
 // unfitAway is unfit for a node without the slot's data. The data of other slots counts against the limit for each
 // node, because the task would otherwise start on it.
-func (p *planner) unfitAway(t swarmnet.Task, g *group, n swarmnet.Node) string {
-	why := p.unfit(t, n)
-	if limit := t.Spec.Placement.MaxPerNode; why == "" && limit > 0 && g.homes[n.ID] >= limit {
+func (p *planner) unfitAway(t *swarmnet.Task, g *group, node int) string {
+	why := p.unfit(t, node)
+	if limit := t.Spec.Placement.MaxPerNode; why == "" && limit > 0 && g.homes[p.nodes[node].ID] >= limit {
 		return "it has the data of as many slots as one node may have"
 	}
 	return why

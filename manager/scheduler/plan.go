@@ -5,58 +5,82 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // Run plans on a draft. If it cannot place a task, it records the reason in the task and tries again after the next
 // change.
-func Run(d *state.Draft) {
-	var todo []swarmnet.TaskID
-	for t := range d.View().WaitingTasks(swarmnet.TaskPending) {
-		if t.Desired <= swarmnet.DesireRunning {
-			todo = append(todo, t.ID)
-		}
+func Run(d *state.Draft) { Follow(agenda.Everything(d)) }
+
+// Follow is Run for what is on an agenda.
+func Follow(a *agenda.Agenda) {
+	d, pass := a.Draft(), a.Pass(agenda.Schedule, nil)
+	defer pass.End()
+	todo := pending(d, pass)
+	if slices.ContainsFunc(todo, agenda.TakesRoom) {
+		pass.Expect(agenda.Room) // the reasons of tasks that fit nowhere count what the earlier ones take
+		todo = pending(d, pass)
 	}
 	if len(todo) == 0 {
 		return
 	}
 	p := newPlanner(d)
 	// Tasks that have only one possible node go first, so that others do not take its room.
-	todo = slices.DeleteFunc(todo, func(id swarmnet.TaskID) bool {
-		t, _ := d.View().Task(id)
-		return p.placeAtHome(t)
+	todo = slices.DeleteFunc(todo, func(t *swarmnet.Task) (done bool) {
+		pass.Look(t.Service, func(w *agenda.Wait) {
+			if w.On(agenda.Nodes, agenda.Secrets); agenda.TakesRoom(t) {
+				w.On(agenda.Room)
+			}
+			done = p.placeAtHome(t)
+		})
+		return done
 	})
-	for _, id := range todo {
-		if t, _ := d.View().Task(id); !d.Full() {
-			p.place(t)
+	for _, t := range todo {
+		if !d.Full() {
+			pass.Look(t.Service, func(*agenda.Wait) { p.place(t) })
 		}
 	}
 }
 
-func newPlanner(d *state.Draft) *planner {
-	p := &planner{d: d, groups: map[groupKey]*group{}, total: map[swarmnet.NodeID]int{}}
-	p.reserved = map[swarmnet.NodeID]swarmnet.Resources{}
-	for n := range d.View().Nodes() {
-		p.nodes = append(p.nodes, n)
+// pending returns the tasks that need a node, of the services that a pass looks at.
+func pending(d *state.Draft, pass *agenda.Pass) (todo []*swarmnet.Task) {
+	if pass.Idle() {
+		return nil
 	}
-	for t := range d.View().Tasks() {
-		if t.Wanted() && t.Node != "" && !t.Standalone() {
-			p.total[t.Node]++
+	view := d.View().Shared()
+	for id, service := range view.Waiting(swarmnet.TaskPending) {
+		if !pass.Wants(service) {
+			continue
 		}
-		if st := t.Status.State; st >= swarmnet.TaskAssigned && !st.Terminal() { // also while it stops
-			p.reserve(t, t.Node)
+		if t := view.Task(id); t.Desired <= swarmnet.DesireRunning {
+			todo = append(todo, t)
 		}
+	}
+	return todo
+}
+
+func newPlanner(d *state.Draft) *planner {
+	p := &planner{d: d, view: d.View().Shared(), groups: map[groupKey]*group{}}
+	p.nodes = slices.AppendSeq(make([]*swarmnet.Node, 0, d.View().NodeCount()), p.view.Nodes())
+	p.numbers, p.usage = number(p.nodes), make([]state.Usage, len(p.nodes))
+	for i, n := range p.nodes {
+		p.usage[i] = d.View().Usage(n.ID)
 	}
 	return p
 }
 
+// planner knows a node by its number, the place in nodes. Each task is compared with each node, so that must be cheap.
 type planner struct {
-	d        *state.Draft
-	nodes    []swarmnet.Node
-	total    map[swarmnet.NodeID]int // tasks on each node
-	groups   map[groupKey]*group
-	reserved map[swarmnet.NodeID]swarmnet.Resources
+	d       *state.Draft
+	view    state.Shared
+	nodes   []*swarmnet.Node
+	numbers map[swarmnet.NodeID]int
+	usage   []state.Usage
+	groups  map[groupKey]*group
 }
+
+const noNode = -1
 
 // groupKey identifies tasks that fit the same nodes: those of one service with the same spec version.
 type groupKey struct {
@@ -65,30 +89,36 @@ type groupKey struct {
 }
 
 type group struct {
-	match []swarmnet.Node // nodes that meet the constraints
+	match []int // nodes that meet the constraints
 	load  Load
 	// homes counts the pinned slots whose data a node has, also those that have no task there now.
 	homes map[swarmnet.NodeID]uint32
-	// failures weighs the recent failures of such tasks on each node.
-	failures map[swarmnet.NodeID]int
-	stuck    string // the reason why the last task could not be placed; it still holds for the others
+	// shunned is the rank of each node by the recent failures of such tasks on it.
+	shunned []int
+	stuck   string // the reason why the last task could not be placed; it still holds for the others
 }
 
-func (p *planner) group(t swarmnet.Task) *group {
+func (p *planner) group(t *swarmnet.Task) *group {
 	k := groupKey{t.Service, t.SpecVersion}
 	if g := p.groups[k]; g != nil {
 		return g
 	}
-	g := &group{load: NewLoad(t.Spec.Placement, p.nodes)}
+	g := &group{load: newLoad(t.Spec.Placement, p.nodes, p.numbers), match: make([]int, 0, len(p.nodes))}
 	p.groups[k] = g
 	matches := t.Spec.Placement.Matcher()
-	for _, n := range p.nodes {
-		if matches(n) {
-			g.match = append(g.match, n)
+	free := len(t.Spec.Placement.Constraints)+len(t.Spec.Placement.Platforms) == 0
+	for i, n := range p.nodes {
+		if free || matches(*n) {
+			g.match = append(g.match, i)
 		}
 	}
-	tasks := p.d.View().TasksByService(t.Service)
-	g.failures = failures(tasks, t.SpecVersion, p.d.Now())
+	tasks := slices.Collect(p.view.TasksByService(t.Service))
+	g.shunned = make([]int, len(p.nodes))
+	for id, weight := range failures(tasks, t.SpecVersion, p.d.Now()) {
+		if i, ok := p.numbers[id]; ok {
+			g.shunned[i] = weight / shunned
+		}
+	}
 	if t.Spec.Pinned() {
 		g.homes = map[swarmnet.NodeID]uint32{}
 		for sl := range p.d.View().Slots(t.Service) {
@@ -97,41 +127,39 @@ func (p *planner) group(t swarmnet.Task) *group {
 		}
 		return g
 	}
-	var slot []swarmnet.Task // its wanted tasks; a copy of all tasks could take more memory than the state
-	for o := range tasks {
-		if len(slot) > 0 && (o.Slot != slot[0].Slot || o.Slot == 0) {
-			p.count(g, slot)
-			slot = slot[:0]
-		}
-		if o.Wanted() {
-			slot = append(slot, o)
-		}
-	}
-	p.count(g, slot)
-	return g
-}
-
-// count adds the tasks of one slot to the load of their nodes, unless a later one succeeds them.
-func (p *planner) count(g *group, slot []swarmnet.Task) {
-	for i, o := range slot {
-		leaves := slices.ContainsFunc(slot[i+1:], func(t swarmnet.Task) bool { return t.Succeeds(o) })
-		if o.Node != "" && !p.d.View().Lost(o) && !leaves {
+	for i, o := range tasks {
+		if o.Wanted() && o.Node != "" && !p.view.Lost(o) && !leaves(o, tasks[i+1:]) {
 			g.load.Add(o.Node, 1)
 		}
 	}
+	return g
+}
+
+// leaves reports whether one of the later tasks in t's slot succeeds it.
+func leaves(t *swarmnet.Task, later []*swarmnet.Task) bool {
+	for _, o := range later {
+		if o.Slot != t.Slot || o.Slot == 0 {
+			break
+		}
+		if o.Wanted() && o.Succeeds(*t) {
+			return true
+		}
+	}
+	return false
 }
 
 // place assigns a task to the zone and node with the fewest tasks of the same service. Among several, it takes the
 // node with the fewest tasks in total. Nodes where such tasks fail come last.
-func (p *planner) place(t swarmnet.Task) {
-	g := p.group(t)
+func (p *planner) place(t *swarmnet.Task) {
 	if t.Node != "" {
 		p.placeOn(t, t.Node)
 		return
 	}
+	g := p.group(t)
 	why := g.stuck
 	if why == "" {
-		if best := p.best(t, g); best != nil && p.assign(t, best.ID) {
+		if i := p.best(t, g); i != noNode && p.assign(t, i) {
+			best := p.nodes[i]
 			g.load.Add(best.ID, 1)
 			if g.homes != nil {
 				g.homes[best.ID]++
@@ -141,53 +169,59 @@ func (p *planner) place(t swarmnet.Task) {
 		why = p.reason(t, g)
 		g.stuck = why
 	}
-	p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why})
+	p.explain(t, why)
 }
 
-// best returns the node for a task that may run anywhere, or nil.
-func (p *planner) best(t swarmnet.Task, g *group) (best *swarmnet.Node) {
-	for i := range g.match {
-		if n := &g.match[i]; (best == nil || p.before(g, n, best)) && p.unfitAway(t, g, *n) == "" {
-			best = n
+// explain records why a task has no node.
+func (p *planner) explain(t *swarmnet.Task, why string) {
+	if t.Status.Message != why {
+		p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why})
+	}
+}
+
+// best returns the node for a task that may run anywhere, or noNode.
+func (p *planner) best(t *swarmnet.Task, g *group) int {
+	best := noNode
+	for _, i := range g.match {
+		if (best == noNode || p.before(g, i, best)) && p.unfitAway(t, g, i) == "" {
+			best = i
 		}
 	}
 	return best
 }
 
-func (p *planner) assign(t swarmnet.Task, node swarmnet.NodeID) bool {
-	if p.d.Do(state.AssignTask{Task: t.ID, Node: node}).Err != nil {
+func (p *planner) assign(t *swarmnet.Task, node int) bool {
+	id := p.nodes[node].ID
+	if p.d.Do(state.AssignTask{Task: t.ID, Node: id}).Err != nil {
 		return false
 	}
-	p.reserve(t, node)
-	if t.Node == "" {
-		p.total[node]++
-	}
+	p.usage[node] = p.d.View().Usage(id)
 	return true
 }
 
-func (p *planner) before(g *group, a, b *swarmnet.Node) bool {
-	if x, y := g.failures[a.ID]/shunned, g.failures[b.ID]/shunned; x != y {
+func (p *planner) before(g *group, a, b int) bool {
+	if x, y := g.shunned[a], g.shunned[b]; x != y {
 		return x < y
 	}
-	if c := g.load.Compare(a.ID, b.ID); c != 0 {
+	if c := g.load.compare(a, b); c != 0 {
 		return c < 0
 	}
-	if x, y := p.total[a.ID], p.total[b.ID]; x != y {
+	if x, y := p.usage[a].Tasks, p.usage[b].Tasks; x != y {
 		return x < y
 	}
-	return a.Index < b.Index
+	return p.nodes[a].Index < p.nodes[b].Index
 }
 
 // placeOn assigns a task of a global service to its node.
-func (p *planner) placeOn(t swarmnet.Task, id swarmnet.NodeID) {
-	n, ok := p.d.View().Node(id)
+func (p *planner) placeOn(t *swarmnet.Task, id swarmnet.NodeID) {
+	i, ok := p.numbers[id]
 	why := "its node is gone"
 	if ok {
-		if why = p.unfit(t, n); why == "" {
-			p.assign(t, id)
+		if why = p.unfit(t, i); why == "" {
+			p.assign(t, i)
 			return
 		}
-		why = "node " + n.Name() + ": " + why
+		why = "node " + p.nodes[i].Name() + ": " + why
 	}
-	p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why})
+	p.explain(t, why)
 }

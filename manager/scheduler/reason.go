@@ -9,11 +9,11 @@ import (
 )
 
 // reason explains why no node can take a task. It lists each reason with the number of nodes that it excludes.
-func (p *planner) reason(t swarmnet.Task, g *group) string {
+func (p *planner) reason(t *swarmnet.Task, g *group) string {
 	count := map[string]int{}
 	others := 0
 	for _, n := range p.nodes {
-		if !t.Spec.Placement.HasPlatformOf(n) {
+		if !t.Spec.Placement.HasPlatformOf(*n) {
 			others++
 			count["its image is only for "+strings.Join(t.Spec.Placement.Platforms, ", ")]++
 		}

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
@@ -37,16 +38,17 @@ func Rebalance(d *state.Draft, services []swarmnet.ServiceID) (moves []Move) {
 
 // candidates are the tasks of one service that may still move.
 type candidates struct {
-	on    map[swarmnet.NodeID][]swarmnet.Task
+	on    map[int][]*swarmnet.Task // by node
 	group *group
 }
 
 func (p *planner) candidates(id swarmnet.ServiceID) *candidates {
-	c := &candidates{on: map[swarmnet.NodeID][]swarmnet.Task{}}
-	for t := range p.d.View().TasksByService(id) {
-		runs := t.Wanted() && t.Status.State == swarmnet.TaskRunning && !p.d.View().Lost(t)
+	c := &candidates{on: map[int][]*swarmnet.Task{}}
+	for t := range p.view.TasksByService(id) {
+		node, member := p.numbers[t.Node]
+		runs := member && t.Wanted() && t.Status.State == swarmnet.TaskRunning && !p.view.Lost(t)
 		if runs && t.Slot != 0 && !t.Spec.HasData() {
-			c.on[t.Node] = append(c.on[t.Node], t)
+			c.on[node] = append(c.on[node], t)
 			if c.group == nil {
 				c.group = p.group(t)
 			}
@@ -59,31 +61,35 @@ func (p *planner) candidates(id swarmnet.ServiceID) *candidates {
 // it only has fewer tasks of other services.
 func (p *planner) nextMove(c *candidates, totals bool) (Move, bool) {
 	g := c.group
-	from := slices.DeleteFunc(slices.Clone(p.nodes), func(n swarmnet.Node) bool { return len(c.on[n.ID]) == 0 })
-	slices.SortFunc(from, func(a, b swarmnet.Node) int {
-		if p.before(g, &a, &b) {
+	from := slices.SortedFunc(maps.Keys(c.on), func(a, b int) int {
+		if p.before(g, a, b) {
 			return 1
 		}
 		return -1
 	})
+	add := func(node, tasks int) {
+		g.load.Add(p.nodes[node].ID, tasks)
+		p.usage[node].Tasks += tasks
+	}
 	for _, n := range from {
-		tasks := c.on[n.ID]
+		tasks := c.on[n]
+		if len(tasks) == 0 {
+			continue
+		}
 		t := tasks[len(tasks)-1]
-		g.load.Add(n.ID, -1)
-		p.total[n.ID]--
+		add(n, -1)
 		to, order := p.best(t, g), 0
-		if to != nil {
-			order = g.load.Compare(to.ID, n.ID)
+		if to != noNode {
+			order = g.load.compare(to, n)
 		}
-		if order < 0 || to != nil && order == 0 && totals && p.total[to.ID] < p.total[n.ID] {
-			c.on[n.ID] = tasks[:len(tasks)-1]
-			g.load.Add(to.ID, 1)
-			p.total[to.ID]++
-			p.reserve(t, to.ID)
-			return Move{t, to.ID}, true
+		if order < 0 || to != noNode && order == 0 && totals && p.usage[to].Tasks < p.usage[n].Tasks {
+			c.on[n] = tasks[:len(tasks)-1]
+			add(to, 1)
+			p.usage[to].Reserved.NanoCPUs += t.Spec.Resources.Reservations.NanoCPUs
+			p.usage[to].Reserved.MemoryBytes += t.Spec.Resources.Reservations.MemoryBytes
+			return Move{*t, p.nodes[to].ID}, true
 		}
-		g.load.Add(n.ID, 1)
-		p.total[n.ID]++
+		add(n, 1)
 	}
 	return Move{}, false
 }

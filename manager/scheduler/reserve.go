@@ -2,23 +2,16 @@ package scheduler
 
 import "github.com/swarmnet/swarmnet"
 
-// reserve counts the reservations of a task on a node.
-func (p *planner) reserve(t swarmnet.Task, node swarmnet.NodeID) {
-	r, more := p.reserved[node], t.Spec.Resources.Reservations
-	r.NanoCPUs += more.NanoCPUs
-	r.MemoryBytes += more.MemoryBytes
-	p.reserved[node] = r
-}
-
 // unfit returns the reason why a node cannot take a task now, or "" if it can. It does not check constraints.
-func (p *planner) unfit(t swarmnet.Task, n swarmnet.Node) string {
-	if why := p.d.View().Unfit(t, n); why != "" {
+func (p *planner) unfit(t *swarmnet.Task, node int) string {
+	n := p.nodes[node]
+	if why := p.d.View().Unfit(*t, *n); why != "" {
 		return why
 	}
-	wants, reserved, has := t.Spec.Resources.Reservations, p.reserved[n.ID], n.Description.Resources
-	if wants != (swarmnet.Resources{}) && p.d.View().Prepares(n) {
-		for o := range p.d.View().TasksBySlot(t.Service, t.Slot) {
-			if st := o.Status.State; o.Node == n.ID && t.Succeeds(o) && st >= swarmnet.TaskAssigned && !st.Terminal() {
+	wants, reserved, has := t.Spec.Resources.Reservations, p.usage[node].Reserved, n.Description.Resources
+	if wants != (swarmnet.Resources{}) && t.Desired == swarmnet.DesireReady && p.d.View().Prepares(*n) {
+		for o := range p.view.TasksBeside(t) {
+			if st := o.Status.State; o.Node == n.ID && t.Succeeds(*o) && st >= swarmnet.TaskAssigned && !st.Terminal() {
 				reserved.NanoCPUs -= o.Spec.Resources.Reservations.NanoCPUs
 				reserved.MemoryBytes -= o.Spec.Resources.Reservations.MemoryBytes
 			}

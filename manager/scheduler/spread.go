@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -10,41 +9,87 @@ import (
 // Load counts the tasks of one service on each node and in each zone. A zone is the set of nodes with the same value of
 // a label in Placement.Spread. Each further label divides the zones of the one before.
 type Load struct {
-	// counts has the counters of a node: those of its zones, the widest first, and then its own.
-	counts map[swarmnet.NodeID][]*int
+	numbers map[swarmnet.NodeID]int
+	// counts has the counter of each node by its number, and then those of the zones.
+	counts []int
+	// zones has, for each label and each node, the place of its zone's counter. The widest zones come first.
+	zones [][]int
 }
 
 // NewLoad returns a Load without tasks.
 func NewLoad(p swarmnet.Placement, nodes []swarmnet.Node) Load {
+	shared := make([]*swarmnet.Node, len(nodes))
+	for i := range nodes {
+		shared[i] = &nodes[i]
+	}
+	return newLoad(p, shared, number(shared))
+}
+
+// number returns the place of each node in a list.
+func number(nodes []*swarmnet.Node) map[swarmnet.NodeID]int {
+	numbers := make(map[swarmnet.NodeID]int, len(nodes))
+	for i, n := range nodes {
+		numbers[n.ID] = i
+	}
+	return numbers
+}
+
+func newLoad(p swarmnet.Placement, nodes []*swarmnet.Node, numbers map[swarmnet.NodeID]int) Load {
+	l := Load{numbers: numbers, counts: make([]int, len(nodes)), zones: make([][]int, len(p.Spread))}
+	if len(p.Spread) == 0 {
+		return l
+	}
 	type zone struct {
-		within *int
+		within int
 		value  string
 	}
-	zones := map[zone]*int{}
-	l := Load{counts: make(map[swarmnet.NodeID][]*int, len(nodes))}
+	places := map[zone]int{}
 	for _, n := range nodes {
-		var within *int
-		for _, value := range p.Zones(n) {
+		within := 0
+		for label, value := range p.Zones(*n) {
 			z := zone{within, value}
-			if zones[z] == nil {
-				zones[z] = new(int)
+			if places[z] == 0 {
+				places[z], l.counts = len(l.counts), append(l.counts, 0)
 			}
-			within = zones[z]
-			l.counts[n.ID] = append(l.counts[n.ID], within)
+			within = places[z]
+			l.zones[label] = append(l.zones[label], within)
 		}
-		l.counts[n.ID] = append(l.counts[n.ID], new(int))
 	}
 	return l
 }
 
 // Add changes the number of tasks on a node.
 func (l Load) Add(node swarmnet.NodeID, tasks int) {
-	for _, count := range l.counts[node] {
-		*count += tasks
+	i, ok := l.numbers[node]
+	if !ok {
+		return
+	}
+	l.counts[i] += tasks
+	for _, places := range l.zones {
+		l.counts[places[i]] += tasks
 	}
 }
 
 // Compare orders nodes by the number of tasks in their zones, and then by their own. An unknown node comes first.
 func (l Load) Compare(a, b swarmnet.NodeID) int {
-	return slices.CompareFunc(l.counts[a], l.counts[b], func(x, y *int) int { return cmp.Compare(*x, *y) })
+	i, hasA := l.numbers[a]
+	j, hasB := l.numbers[b]
+	switch {
+	case hasA && hasB:
+		return l.compare(i, j)
+	case hasA:
+		return 1
+	case hasB:
+		return -1
+	}
+	return 0
+}
+
+func (l *Load) compare(a, b int) int {
+	for _, places := range l.zones {
+		if c := l.counts[places[a]] - l.counts[places[b]]; c != 0 {
+			return cmp.Compare(c, 0)
+		}
+	}
+	return cmp.Compare(l.counts[a], l.counts[b])
 }

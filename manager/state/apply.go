@@ -77,6 +77,7 @@ type Draft struct {
 	base     *State
 	x        *tx
 	commands []Command
+	rejected int
 }
 
 // NewDraft starts from s and does not modify it.
@@ -92,6 +93,9 @@ func (d *Draft) Do(c Command) Result {
 	if r.Changed {
 		d.commands = append(d.commands, c)
 	}
+	if r.Err != nil {
+		d.rejected++
+	}
 	return r
 }
 
@@ -101,6 +105,9 @@ func (d *Draft) View() *State { return d.x.s }
 
 // Now returns the time at which the commands are tried.
 func (d *Draft) Now() time.Time { return d.x.m.At }
+
+// Rejected returns the number of commands that were rejected.
+func (d *Draft) Rejected() int { return d.rejected }
 
 // Commands returns the commands that were kept.
 func (d *Draft) Commands() []Command { return d.commands }

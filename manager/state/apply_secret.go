@@ -183,25 +183,25 @@ func (PruneSecrets) apply(x *tx) *Rejection {
 			unnamed[v.ID] = true
 		}
 	}
-	keep := func(t swarmnet.TaskSpec) {
+	keep := func(t *swarmnet.TaskSpec) {
 		for _, r := range t.Secrets {
 			delete(unnamed, r.Version)
 		}
 	}
-	for v := range x.s.Services() {
+	for v := range x.s.Shared().Services() {
 		if len(unnamed) == 0 {
 			return nil
 		}
-		if keep(v.Spec.Task); v.Previous != nil {
-			keep(v.Previous.Task)
+		if keep(&v.Spec.Task); v.Previous != nil {
+			keep(&v.Previous.Task)
 		}
 	}
-	for t := range x.s.Tasks() {
+	for t := range pointers(&x.s.tasks) {
 		if len(unnamed) == 0 {
 			return nil
 		}
 		if !t.Status.State.Terminal() {
-			keep(t.Spec)
+			keep(&t.Spec)
 		}
 	}
 	dropped := func(v swarmnet.SecretVersion) bool { return unnamed[v.ID] }

@@ -153,9 +153,7 @@ func (c MarkNodeDown) apply(x *tx) *Rejection {
 }
 
 // Lost reports whether a task may still run, but its node is down.
-func (s *State) Lost(t swarmnet.Task) bool {
-	return t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && s.NodeDown(t.Node)
-}
+func (s *State) Lost(t swarmnet.Task) bool { return s.Shared().Lost(&t) }
 
 // NodeDown reports whether a node exists and is down.
 func (s *State) NodeDown(id swarmnet.NodeID) bool {

@@ -42,8 +42,8 @@ func (c CreateTask) apply(x *tx) *Rejection {
 			return r
 		}
 	}
-	for o := range x.s.TasksBySlot(t.Service, t.Slot) {
-		if o.Wanted() && o.SpecVersion == t.SpecVersion && (t.Slot != 0 && !x.s.Lost(o) || o.Node == t.Node) {
+	for o := range x.s.Shared().TasksBeside(&t) {
+		if o.Wanted() && o.SpecVersion == t.SpecVersion && (t.Slot != 0 && !x.s.Lost(*o) || o.Node == t.Node) {
 			return reject(AlreadyExists, "task %s is there already", o.Name())
 		}
 	}

@@ -36,12 +36,7 @@ func (b *bound) tooManyTasks(s *State, c Command) bool {
 	if !ok {
 		return false
 	}
-	t := create.Task
-	index, prefix := byTaskService, slotPrefix(t.Service, t.Slot)
-	if t.Slot == 0 {
-		index, prefix = byTaskNode, join(t.Node, t.Service)+sep
-	}
-	for range s.index[index].prefix(prefix) {
+	for range s.Shared().TasksBeside(&create.Task) {
 		return false
 	}
 	return true

@@ -36,6 +36,9 @@ func (s *State) Check() error {
 	if err := s.checkPools(); err != nil {
 		return err
 	}
+	if err := s.checkUsage(); err != nil {
+		return err
+	}
 	return s.checkObjects()
 }
 

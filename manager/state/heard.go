@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
+	"iter"
+	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -22,12 +24,40 @@ const (
 // reports whether a node has had none for a time.
 func (s *State) Silent(revision uint64, absentFor func(swarmnet.Node, time.Duration) bool) []swarmnet.Node {
 	var out []swarmnet.Node
-	for n := range s.Nodes() {
-		there := n.Status.State == swarmnet.NodeReady || n.Status.State == swarmnet.NodeDisconnected && !absentFor(n, AwayFor)
-		if there && n.Applied < revision {
-			out = append(out, n)
+	for n := range s.nodesByApplied(swarmnet.NodeDisconnected) {
+		if !absentFor(*n, AwayFor) && n.Applied < revision {
+			out = append(out, *n)
 		}
 	}
-	slices.SortFunc(out, func(a, b swarmnet.Node) int { return strings.Compare(a.Name(), b.Name()) })
+	for n := range s.nodesByApplied(swarmnet.NodeReady) {
+		if n.Applied >= revision {
+			break
+		}
+		out = append(out, *n)
+	}
+	slices.SortFunc(out, func(a, b swarmnet.Node) int {
+		return cmp.Or(cmp.Compare(a.Name(), b.Name()), cmp.Compare(a.ID, b.ID))
+	})
 	return out
+}
+
+// Acknowledged returns the highest revision for which no node is Silent. Its cost depends only on the number of
+// disconnected nodes.
+func (s *State) Acknowledged(absentFor func(swarmnet.Node, time.Duration) bool) uint64 {
+	least := uint64(math.MaxUint64)
+	for n := range s.nodesByApplied(swarmnet.NodeReady) {
+		least = n.Applied
+		break
+	}
+	for n := range s.nodesByApplied(swarmnet.NodeDisconnected) {
+		if !absentFor(*n, AwayFor) {
+			least = min(least, n.Applied)
+		}
+	}
+	return least
+}
+
+// nodesByApplied iterates over the ready or the disconnected nodes, those that lag most first.
+func (s *State) nodesByApplied(st swarmnet.NodeState) iter.Seq[*swarmnet.Node] {
+	return indexed(s, byNodeApplied, stateKey(st), &s.nodes)
 }

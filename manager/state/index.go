@@ -12,6 +12,7 @@ import (
 const (
 	byNodeName        = iota // name, node
 	byNodeIndex              // index → node
+	byNodeApplied            // state (ready, disconnected), Node.Applied, node
 	byNetworkName            // name → network
 	byVNI                    // VNI, allocated or requested → network
 	byIngress                // "" → the ingress network
@@ -23,7 +24,7 @@ const (
 	byTaskService            // service, slot, revision of creation, task
 	byTaskNode               // node, service, task
 	byBalanced               // revision (Task.Balanced, a service's Meta.Updated), task or service
-	byTaskWaiting            // state (new, pending), revision of creation, task
+	byTaskWaiting            // state (new, pending), revision of creation, task → service
 	byHostPort               // node, protocol, port, task → host address
 	byEndpointNetwork        // network, endpoint
 	byEndpointTask           // task, endpoint
@@ -39,12 +40,17 @@ func nodeEntries(s *State, n swarmnet.Node, out emit) {
 	if n.Index != 0 {
 		out(byNodeIndex, be16(n.Index), string(n.ID))
 	}
+	if st := n.Status.State; st == swarmnet.NodeReady || st == swarmnet.NodeDisconnected {
+		out(byNodeApplied, stateKey(st)+be64(n.Applied)+sep+string(n.ID), "")
+	}
 	if ingress, ok := s.index[byIngress].get(""); ok {
 		for _, p := range n.Ingress {
 			out(byHolder, join(ingress, addrKey(p.Addr())), holdNode+string(n.ID))
 		}
 	}
 }
+
+func stateKey(st swarmnet.NodeState) string { return string([]byte{byte(st)}) }
 
 func networkEntries(_ *State, n swarmnet.Network, out emit) {
 	out(byNetworkName, n.Spec.Name, string(n.ID))
@@ -95,7 +101,7 @@ func taskEntries(_ *State, t swarmnet.Task, out emit) {
 		out(byTaskService, slotPrefix(t.Member, 0)+be64(t.Meta.Created)+sep+string(t.ID), "")
 	}
 	if t.Status.State <= swarmnet.TaskPending {
-		out(byTaskWaiting, string([]byte{byte(t.Status.State)})+be64(t.Meta.Created)+sep+string(t.ID), "")
+		out(byTaskWaiting, string([]byte{byte(t.Status.State)})+be64(t.Meta.Created)+sep+string(t.ID), string(t.Service))
 	}
 	if t.Balanced != 0 && !t.Status.State.Terminal() {
 		out(byBalanced, be64(t.Balanced)+sep+string(t.ID), "")

@@ -69,7 +69,7 @@ var kinds = []kind{
 		table:   func(s *State) *table[*item[swarmnet.Task]] { return &s.tasks },
 		key:     func(v *swarmnet.Task) (string, *swarmnet.Meta) { return string(v.ID), &v.Meta },
 		title:   swarmnet.Task.Name,
-		entries: taskEntries, restored: shareSpec,
+		entries: taskEntries, restored: shareSpec, stored: followUsage,
 	},
 	&kindOf[swarmnet.Endpoint, *pb.Endpoint]{
 		name: KindEndpoint, to: wire.EndpointToProto, from: wire.EndpointFromProto,

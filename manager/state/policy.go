@@ -87,8 +87,8 @@ func (s *State) policyAwaits(network swarmnet.NetworkID) (until time.Time) {
 	if s.policyRest(string(network)) == 0 {
 		return until
 	}
-	for n := range s.Nodes() {
-		if n.Status.State == swarmnet.NodeDisconnected && n.Status.Awaited.After(until) {
+	for n := range s.nodesByApplied(swarmnet.NodeDisconnected) {
+		if n.Status.Awaited.After(until) {
 			until = n.Status.Awaited
 		}
 	}

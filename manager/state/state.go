@@ -41,6 +41,7 @@ type State struct {
 	index   [indexes]table[string]
 	queue   table[struct{}] // network, due, address: freed addresses in the order of reuse
 	pools   table[pool]     // network, family
+	usage   table[Usage]    // by node
 
 	journal journal
 }
@@ -73,6 +74,7 @@ func (s *State) share() {
 	s.oldest.share()
 	s.queue.share()
 	s.pools.share()
+	s.usage.share()
 	for i := range s.index {
 		s.index[i].share()
 	}

@@ -63,6 +63,13 @@ func (t *table[V]) fork() {
 // share makes the next write copy the tree again. It must be called before others can see the table.
 func (t *table[V]) share() { t.own = false }
 
+// detach is share for a table that others may already see: it writes only to a table that has its own tree.
+func (t *table[V]) detach() {
+	if t.own {
+		t.share()
+	}
+}
+
 // from iterates over the keys from k upwards. The table must not be modified meanwhile.
 func (t *table[V]) from(k string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {

@@ -1,0 +1,139 @@
+package agenda
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// Topic is a part of the state on which a look may depend.
+//
+// A look at a service always depends on the cluster, on the service, on its networks, slots, tasks and endpoints, and
+// on the nodes of its tasks. It names only what it reads beyond that.
+type Topic struct {
+	kind int
+	id   string
+}
+
+const (
+	ofCluster = iota
+	ofService
+	ofAddresses
+	ofNodes
+	ofNetworks
+	ofServices
+	ofSecrets
+	ofSecretUsers
+	ofRoom
+)
+
+var (
+	everything = Topic{kind: ofCluster}
+
+	Nodes       = Topic{kind: ofNodes} // any node, except for its acknowledgements: see Wait.Heard
+	Networks    = Topic{kind: ofNetworks}
+	Services    = Topic{kind: ofServices}
+	Secrets     = Topic{kind: ofSecrets}
+	SecretUsers = Topic{kind: ofSecretUsers} // a service or task may have ceased to use a version of a secret
+	Room        = Topic{kind: ofRoom}        // the tasks for which TakesRoom holds
+)
+
+// Addresses stands for the addresses that tasks, slots and services hold on a network, and for its policies.
+func Addresses(id swarmnet.NetworkID) Topic { return Topic{ofAddresses, string(id)} }
+
+// TakesRoom reports whether a task competes with those of other services for a node.
+func TakesRoom(t *swarmnet.Task) bool {
+	return t.Spec.Resources.Reservations != swarmnet.Resources{} ||
+		slices.ContainsFunc(t.Ports, func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishHost })
+}
+
+// change finds the topics of a written object, from its versions in two states.
+type change struct {
+	before, after state.Shared
+	emit          func(Topic)
+}
+
+func (c change) topics(r state.Ref) {
+	switch r.Kind {
+	case state.KindNode:
+		c.node(swarmnet.NodeID(r.ID))
+	case state.KindNetwork:
+		c.emit(Networks)
+		for v := range c.after.ServicesByNetwork(swarmnet.NetworkID(r.ID)) {
+			c.wake(v.ID)
+		}
+	case state.KindService:
+		c.wake(swarmnet.ServiceID(r.ID))
+		both(c, state.Shared.Service, r, c.service)
+	case state.KindTask:
+		both(c, state.Shared.Task, r, c.task)
+	case state.KindEndpoint:
+		both(c, state.Shared.Endpoint, r, func(e *swarmnet.Endpoint) {
+			c.wake(e.Service)
+			c.emit(Addresses(e.Network))
+		})
+	case state.KindSlot:
+		both(c, state.Shared.Slot, r, func(sl *swarmnet.Slot) {
+			c.wake(sl.Service)
+			for _, a := range sl.Addrs {
+				c.emit(Addresses(a.Network))
+			}
+		})
+	case state.KindSecret:
+		c.emit(Secrets)
+	case state.KindAdminCert:
+	default:
+		c.emit(everything)
+	}
+}
+
+// both calls f for the versions of an object that exist.
+func both[T any, ID ~string](c change, get func(state.Shared, ID) *T, r state.Ref, f func(*T)) {
+	for _, s := range []state.Shared{c.before, c.after} {
+		if v := get(s, ID(r.ID)); v != nil {
+			f(v)
+		}
+	}
+}
+
+func (c change) wake(id swarmnet.ServiceID) { c.emit(Topic{ofService, string(id)}) }
+
+func (c change) node(id swarmnet.NodeID) {
+	if was, is := c.before.Node(id), c.after.Node(id); was != nil && is != nil && was.Meta.Updated == is.Meta.Updated {
+		return // an acknowledgement
+	}
+	c.emit(Nodes)
+	for t := range c.after.TasksByNode(id) {
+		c.wake(t.Service)
+	}
+}
+
+func (c change) service(v *swarmnet.Service) {
+	c.emit(Services)
+	if len(v.Spec.Task.Secrets) > 0 || v.Previous != nil && len(v.Previous.Task.Secrets) > 0 {
+		c.emit(SecretUsers)
+	}
+	for _, a := range v.Spec.Networks {
+		c.emit(Addresses(a.Network))
+	}
+	for _, vip := range v.VIPs {
+		c.emit(Addresses(vip.Network))
+	}
+	if v.Spec.HasPolicy() {
+		c.emit(Networks) // its policy may be on the ingress network
+	}
+}
+
+func (c change) task(t *swarmnet.Task) {
+	c.wake(t.Service)
+	if TakesRoom(t) {
+		c.emit(Room)
+	}
+	if len(t.Spec.Secrets) == 0 {
+		return
+	}
+	if is := c.after.Task(t.ID); is == nil || is.Status.State.Terminal() {
+		c.emit(SecretUsers)
+	}
+}

@@ -1,0 +1,119 @@
+package state
+
+import (
+	"iter"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Shared reads a State without copying its objects, of which a task has a kilobyte. They must not be modified. A
+// command never changes an object, but stores another. The result for an object that does not exist is nil.
+type Shared struct{ s *State }
+
+// Shared returns a reader for those who go through many objects.
+func (s *State) Shared() Shared { return Shared{s} }
+
+func pointer[T any](t *table[*item[T]], id string) *T {
+	if it, ok := t.get(id); ok {
+		return &it.v
+	}
+	return nil
+}
+
+func pointers[T any](t *table[*item[T]]) iter.Seq[*T] {
+	return func(yield func(*T) bool) {
+		for _, it := range t.all() {
+			if !yield(&it.v) {
+				return
+			}
+		}
+	}
+}
+
+// indexed is like named.
+func indexed[T any](s *State, index int, prefix string, t *table[*item[T]]) iter.Seq[*T] {
+	return func(yield func(*T) bool) {
+		for k := range s.index[index].prefix(prefix) {
+			if v := pointer(t, lastPart(k)); v != nil && !yield(v) {
+				return
+			}
+		}
+	}
+}
+
+// Node is like State.Node.
+func (r Shared) Node(id swarmnet.NodeID) *swarmnet.Node { return pointer(&r.s.nodes, string(id)) }
+
+// Nodes is like State.Nodes.
+func (r Shared) Nodes() iter.Seq[*swarmnet.Node] { return pointers(&r.s.nodes) }
+
+// Networks is like State.Networks.
+func (r Shared) Networks() iter.Seq[*swarmnet.Network] { return pointers(&r.s.networks) }
+
+// Service is like State.Service.
+func (r Shared) Service(id swarmnet.ServiceID) *swarmnet.Service {
+	return pointer(&r.s.services, string(id))
+}
+
+// Services is like State.Services.
+func (r Shared) Services() iter.Seq[*swarmnet.Service] { return pointers(&r.s.services) }
+
+// ServicesByNetwork is like State.ServicesByNetwork.
+func (r Shared) ServicesByNetwork(id swarmnet.NetworkID) iter.Seq[*swarmnet.Service] {
+	return indexed(r.s, byServiceNetwork, string(id)+sep, &r.s.services)
+}
+
+// Task is like State.Task.
+func (r Shared) Task(id swarmnet.TaskID) *swarmnet.Task { return pointer(&r.s.tasks, string(id)) }
+
+// TasksByService is like State.TasksByService.
+func (r Shared) TasksByService(id swarmnet.ServiceID) iter.Seq[*swarmnet.Task] {
+	return indexed(r.s, byTaskService, string(id)+sep, &r.s.tasks)
+}
+
+// TasksByNode is like State.TasksByNode.
+func (r Shared) TasksByNode(id swarmnet.NodeID) iter.Seq[*swarmnet.Task] {
+	return indexed(r.s, byTaskNode, string(id)+sep, &r.s.tasks)
+}
+
+// TasksBeside iterates over the tasks of t's slot or, for a global service, of its node. Their order is unspecified.
+func (r Shared) TasksBeside(t *swarmnet.Task) iter.Seq[*swarmnet.Task] {
+	if t.Slot == 0 {
+		return indexed(r.s, byTaskNode, join(t.Node, t.Service)+sep, &r.s.tasks)
+	}
+	return indexed(r.s, byTaskService, slotPrefix(t.Service, t.Slot), &r.s.tasks)
+}
+
+// Waiting iterates over the ids and services of State.WaitingTasks. A Draft may take commands meanwhile.
+func (r Shared) Waiting(st swarmnet.TaskState) iter.Seq2[swarmnet.TaskID, swarmnet.ServiceID] {
+	r.s.index[byTaskWaiting].detach()
+	waiting := r.s.index[byTaskWaiting]
+	return func(yield func(swarmnet.TaskID, swarmnet.ServiceID) bool) {
+		for k, service := range waiting.prefix(string([]byte{byte(st)})) {
+			if !yield(swarmnet.TaskID(k[1+8+len(sep):]), swarmnet.ServiceID(service)) {
+				return
+			}
+		}
+	}
+}
+
+// Endpoint is like State.Endpoint.
+func (r Shared) Endpoint(id swarmnet.EndpointID) *swarmnet.Endpoint {
+	return pointer(&r.s.endpoints, string(id))
+}
+
+// HasEndpoints reports whether a task has any endpoint.
+func (r Shared) HasEndpoints(id swarmnet.TaskID) bool {
+	for range r.s.index[byEndpointTask].prefix(string(id) + sep) {
+		return true
+	}
+	return false
+}
+
+// Slot returns the record of a slot by its id.
+func (r Shared) Slot(id string) *swarmnet.Slot { return pointer(&r.s.slots, id) }
+
+// Lost is like State.Lost.
+func (r Shared) Lost(t *swarmnet.Task) bool {
+	return t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && r.s.NodeDown(t.Node)
+}
