@@ -31,13 +31,22 @@ func (w *World) look() {
 		w.renewLeases()
 		return
 	}
-	for _, client := range w.nodes {
+	for _, client := range some(w, w.nodes) {
 		if d := client.daemon; d != nil && d.have && d.names != nil && w.now-d.since > nameDelay {
-			for _, id := range sorted(d.planned.Services) {
+			for _, id := range some(w, sorted(d.planned.Services)) {
 				d.lookAt(d.planned.Services[id])
 			}
 		}
 	}
+}
+
+// some returns all that a check could look at, but in a large cluster only a few in a row, from a random place on.
+func some[T any](w *World, all []T) []T {
+	const few = 3
+	if w.figures == nil || len(all) <= few {
+		return all
+	}
+	return all[w.rnd.IntN(len(all)-few+1):][:few]
 }
 
 // lookAt checks one service on one node while a task of the service is running and reachable from there. The service's

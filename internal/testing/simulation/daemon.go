@@ -7,15 +7,18 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/dns/records"
+	"github.com/swarmnet/swarmnet/internal/changes"
 )
 
 // These are the delays of an agent.
 const (
-	pauseFirst, pauseLast   = 20 * time.Millisecond, time.Second // between attempts to open a session
-	welcomeWithin           = 3 * time.Second
-	planAfter               = 5 * time.Millisecond
-	kernelFirst, kernelLast = 5 * time.Millisecond, 150 * time.Millisecond // until the desired state is applied
-	lookAgainEvery          = 5 * time.Second
+	pauseFirst, pauseLast = 20 * time.Millisecond, time.Second // between attempts to open a session
+	welcomeWithin         = 3 * time.Second
+	planAfter             = 5 * time.Millisecond
+	// An agent pauses for twice the time of its last plan. That is taken to depend on the size of its set.
+	pausePerObject, mostPause = 25 * time.Microsecond, 100 * time.Millisecond
+	kernelFirst, kernelLast   = 5 * time.Millisecond, 150 * time.Millisecond // until the desired state is applied
+	lookAgainEvery            = 5 * time.Second
 )
 
 // daemon is a node's agent from its start to its end.
@@ -40,6 +43,11 @@ type daemon struct {
 	want     desired.NodeState
 	planned  swarmnet.AssignmentSet // input of want and names
 	names    *records.Records
+	readings changes.Log
+	reading  *changes.Step // of the last plan
+	planner  desired.Planner
+	book     records.Book
+	paused   time.Duration // no plan begins before
 	planning bool
 	applying bool
 	dirty    bool

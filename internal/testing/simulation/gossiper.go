@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"hash/fnv"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -12,14 +13,12 @@ import (
 	"github.com/swarmnet/swarmnet/gossip"
 )
 
-// These are the parameters of the membership, as in package gossip/member.
+// These are the parameters of package gossip/member.
 const (
-	deadFirst, deadLast     = 2500 * time.Millisecond, 4 * time.Second
-	rejoinFirst, rejoinLast = 100 * time.Millisecond, 2300 * time.Millisecond
-	contactTimeout          = 5 * time.Second
-	tickPeriod              = 100 * time.Millisecond
-	repairPeriod            = 5 * time.Second
-	maxPacket               = 1200 // octets; larger messages use TCP
+	contactTimeout = 5 * time.Second
+	tickPeriod     = 100 * time.Millisecond
+	repairPeriod   = 5 * time.Second
+	maxPacket      = 1200 // octets; larger messages use TCP
 )
 
 // gossiper is a daemon's member of the gossip.
@@ -27,15 +26,24 @@ type gossiper struct {
 	d       *daemon
 	speaker *gossip.Speaker // nil until the cluster is known
 	started uint64
-	peers   map[swarmnet.NodeID]bool          // nodes in the assignment set
-	named   map[swarmnet.NodeID]time.Duration // time when they were first in it
-	seen    map[swarmnet.NodeID]bool          // true: alive, false: dead
+	set     swarmnet.AssignmentSet              // of the last configure
+	others  []other                             // by node.at
+	nodes   map[swarmnet.NodeID]gossip.Liveness // nil if it must be computed again
 	early   map[gossip.RowKey][]byte
 	shown   uint64
 }
 
+// other is what a member knows of a node.
+type other struct {
+	listed      bool          // in the assignment set
+	seen, alive bool          // by the membership
+	since       time.Duration // time when it was listed
+}
+
 func newGossiper(d *daemon) *gossiper {
-	return &gossiper{d: d, started: uint64(d.w.now) + 1, peers: map[swarmnet.NodeID]bool{}, named: map[swarmnet.NodeID]time.Duration{}, seen: map[swarmnet.NodeID]bool{}, early: map[gossip.RowKey][]byte{}}
+	return &gossiper{
+		d: d, started: uint64(d.w.now) + 1, others: make([]other, len(d.w.nodes)), early: map[gossip.RowKey][]byte{},
+	}
 }
 
 func (g *gossiper) begin() {
@@ -71,71 +79,79 @@ func (g *gossiper) configure() {
 			}
 		}
 	}
-	keys, peers := map[swarmnet.NodeID]ed25519.PublicKey{}, map[swarmnet.NodeID]bool{}
-	for id, n := range d.set.Nodes {
-		if n.Description.GossipAddr.IsValid() || id == d.id {
-			keys[id] = n.Description.GossipPubKey
-		}
-		if id != d.id && n.Description.GossipAddr.IsValid() {
-			peers[id] = true
-			if _, known := g.named[id]; !known {
-				g.named[id] = d.w.now
-				d.w.after(contactTimeout, d.guard(d.changed))
-			}
-		}
+	if !sameMap(g.set.Nodes, d.set.Nodes) {
+		g.list()
 	}
-	keys[d.id] = []byte(d.id)
-	if !maps.Equal(peers, g.peers) {
-		g.peers = peers
-		g.speaker.SetOwners(keys)
-		g.reachable()
-		d.w.memberships()
+	if !sameMap(g.set.Networks, d.set.Networks) {
+		g.speaker.Follow(slices.Collect(maps.Keys(d.set.Networks)))
 	}
+	g.set = d.set
 	g.speaker.Restart(gossip.Version{Epoch: epoch, Start: g.started})
 	g.send(g.speaker.Publish())
 	g.shown = g.speaker.Generation()
 }
 
-// reachable passes the living members to the speaker.
-func (g *gossiper) reachable() {
-	if g.speaker == nil {
-		return
-	}
-	var ids []swarmnet.NodeID
-	for _, id := range sorted(g.seen) {
-		if g.seen[id] && g.peers[id] {
-			ids = append(ids, id)
+func sameMap[K comparable, V any](a, b map[K]V) bool {
+	return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer()
+}
+
+// list takes the nodes of the assignment set.
+func (g *gossiper) list() {
+	d, changed := g.d, g.set.Nodes == nil
+	for _, n := range d.w.nodes {
+		listed := n != d.node && d.set.Nodes[n.id].Description.GossipAddr.IsValid()
+		if o := &g.others[n.at]; o.listed != listed {
+			o.listed, o.since, changed = listed, d.w.now, true
+			g.speaker.SetPeer(n.id, o.listed && o.alive)
 		}
 	}
-	g.speaker.SetPeers(ids)
+	if !changed {
+		return
+	}
+	keys := map[swarmnet.NodeID]ed25519.PublicKey{d.id: []byte(d.id)}
+	for _, n := range d.w.nodes {
+		if g.others[n.at].listed {
+			keys[n.id] = d.set.Nodes[n.id].Description.GossipPubKey
+		}
+	}
+	g.speaker.SetOwners(keys)
+	g.nodes = nil
+	d.w.after(contactTimeout, d.guard(func() { g.nodes = nil; d.changed() }))
+	d.w.memberships()
 }
 
 // note records that the membership considers another node alive or dead.
-func (g *gossiper) note(id swarmnet.NodeID, alive bool) {
-	was, known := g.seen[id]
-	if known && was == alive || !known && !alive {
+func (g *gossiper) note(n *node, alive bool) {
+	o := &g.others[n.at]
+	if o.alive == alive {
 		return
 	}
-	g.seen[id] = alive
-	g.reachable()
+	o.seen, o.alive, g.nodes = true, alive, nil
+	if g.speaker != nil {
+		g.speaker.SetPeer(n.id, o.listed && alive)
+	}
 	if alive && g.speaker != nil {
-		g.send(g.speaker.Greet(id))
+		g.send(g.speaker.Greet(n.id))
 	}
 	g.d.changed()
 }
 
 func (g *gossiper) view() gossip.View {
-	nodes := map[swarmnet.NodeID]gossip.Liveness{g.d.id: gossip.Alive}
-	for id := range g.peers {
-		alive, seen := g.seen[id]
+	if g.nodes != nil {
+		return g.speaker.View(g.nodes)
+	}
+	g.nodes = make(map[swarmnet.NodeID]gossip.Liveness, len(g.others))
+	g.nodes[g.d.id] = gossip.Alive
+	for at, o := range g.others {
 		switch {
-		case alive:
-			nodes[id] = gossip.Alive
-		case seen || g.d.w.now-g.named[id] >= contactTimeout:
-			nodes[id] = gossip.Dead
+		case !o.listed:
+		case o.alive:
+			g.nodes[g.d.w.nodes[at].id] = gossip.Alive
+		case o.seen || g.d.w.now-o.since >= contactTimeout:
+			g.nodes[g.d.w.nodes[at].id] = gossip.Dead
 		}
 	}
-	return g.speaker.View(nodes)
+	return g.speaker.View(g.nodes)
 }
 
 func (g *gossiper) put(n swarmnet.NetworkID, ep swarmnet.EndpointID, state gossip.EndpointState) {
@@ -174,9 +190,10 @@ func (g *gossiper) send(outs []gossip.Out) {
 	w := g.d.w
 	for _, o := range outs {
 		to := w.byID[o.To]
-		if !g.seen[o.To] || !w.talks(g.d.node, to) {
+		if !g.others[to.at].alive || !w.talks(g.d.node, to) {
 			continue
 		}
+		w.figures.sent(o.Msg)
 		size := 0
 		for _, b := range o.Msg.Batches {
 			size += len(b.Payload)
@@ -198,41 +215,6 @@ func (g *gossiper) handle(m gossip.Message) {
 		outs, err := s.Handle(m)
 		_ = err // a batch of a node that the managers have not named yet: a later repair brings it again
 		return outs
-	})
-}
-
-// memberships lets each pair of daemons detect after a delay whether they can reach each other.
-func (w *World) memberships() {
-	for i, a := range w.nodes {
-		for _, b := range w.nodes[:i] {
-			if a.daemon != nil || b.daemon != nil {
-				w.membership(a, b)
-			}
-		}
-	}
-}
-
-func (w *World) membership(a, b *node) {
-	now := w.talks(a, b)
-	says := func(of, about *node) bool { return of.daemon == nil || of.daemon.gossip.seen[about.id] == now }
-	if says(a, b) && says(b, a) {
-		return
-	}
-	d := w.between(deadFirst, deadLast)
-	if now {
-		d = w.between(rejoinFirst, rejoinLast)
-	}
-	lives := [2]int{a.life, b.life}
-	w.after(d, func() {
-		if w.talks(a, b) != now || lives != [2]int{a.life, b.life} {
-			return
-		}
-		for _, pair := range [][2]*node{{a, b}, {b, a}} {
-			of, about := pair[0], pair[1]
-			if of.daemon != nil && (!now || of.daemon.gossip.peers[about.id] && about.daemon.gossip.peers[of.id]) {
-				of.daemon.gossip.note(about.id, now)
-			}
-		}
 	})
 }
 

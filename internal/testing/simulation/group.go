@@ -19,6 +19,7 @@ const (
 	catchUpFirst, catchUpLast   = 100 * time.Millisecond, 800 * time.Millisecond
 	memberLook, memberGrace     = 250 * time.Millisecond, 1500 * time.Millisecond
 	planRetry                   = 500 * time.Millisecond
+	planPerNode                 = 20 * time.Microsecond // what a plan takes
 	closeGoneEvery, coalesceFor = time.Second, 20 * time.Millisecond
 )
 
@@ -35,6 +36,9 @@ type group struct {
 	planning    bool
 	again       bool // a change arrived during a plan
 	wake        uint64
+	planner     planner.Follower // of the leader
+	planned     time.Duration    // time of its last plan
+	kept        int              // the log has no states before this entry
 }
 
 // past is a state of the managers, with the time when it became the newest.
@@ -61,13 +65,10 @@ func (g *group) truth() *state.State { return g.log[len(g.log)-1].s }
 
 // majority reports whether a manager can reach more than half of all managers, including itself.
 func (g *group) majority(m *node) bool {
-	managers, there := 0, 0
-	for _, n := range g.w.nodes {
-		if n.manager != nil {
-			managers++
-			if g.w.talks(m, n) {
-				there++
-			}
+	there := 0
+	for _, n := range g.w.nodes[:managers] {
+		if g.w.talks(m, n) {
+			there++
 		}
 	}
 	return m.daemon != nil && there > managers/2
@@ -118,6 +119,7 @@ func (g *group) elect(term int) {
 		return
 	}
 	g.leader = able[g.w.rnd.IntN(len(able))]
+	g.planner = planner.Follower{}
 	g.leaderSince, g.planning, g.heard = g.w.now, false, map[*node]time.Duration{}
 	for _, n := range g.w.nodes {
 		g.heard[n] = g.w.now
@@ -138,8 +140,8 @@ func (g *group) propose(from *node, cmds []state.Command, done func(results []st
 		}
 		results := g.commit(from.clock(), cmds)
 		index := len(g.log) - 1
-		for _, n := range w.nodes {
-			if n.manager == nil || !w.talks(g.leader, n) {
+		for _, n := range w.nodes[:managers] {
+			if !w.talks(g.leader, n) {
 				continue
 			}
 			n.manager.due = max(n.manager.due, w.now+w.between(0, commitMost))
@@ -157,11 +159,15 @@ func (g *group) commit(at time.Time, cmds []state.Command) []state.Result {
 	var id [16]byte
 	g.entries++
 	binary.BigEndian.PutUint64(id[:], g.entries)
-	s, results, _, err := state.ApplyBatch(g.truth(), state.Batch{At: at, Actor: "simulation", Commands: cmds}, id)
+	s, results, changes, err := state.ApplyBatch(g.truth(), state.Batch{At: at, Actor: "simulation", Commands: cmds}, id)
 	if err != nil {
 		panic(fmt.Sprintf("an entry cannot be applied: %v", err))
 	}
 	g.log = append(g.log, past{g.w.now, s})
+	for ; g.log[g.kept+1].at < g.w.now-time.Second; g.kept++ { // no manager and no check asks for it any more
+		g.log[g.kept].s = nil
+	}
+	g.w.figures.committed(g.w.now, changes)
 	return results
 }
 
@@ -184,7 +190,12 @@ func (g *group) plan() {
 			}
 		}))
 	}
-	r := planner.Run(leader.manager.view, leader.clock(), began.Add(g.leaderSince+leader.fast))
+	if busy := g.planned + g.w.perNode(planPerNode) - g.w.now; busy > 0 {
+		next(busy)
+		return
+	}
+	g.planned = g.w.now
+	r := g.planner.Run(leader.manager.view, leader.clock(), began.Add(g.leaderSince+leader.fast))
 	if len(r.Commands) == 0 {
 		if !r.Next.IsZero() {
 			next(max(r.Next.Sub(leader.clock()), time.Millisecond))

@@ -17,7 +17,11 @@ type manager struct {
 	index    int                         // of view in the log
 	due      time.Duration               // time when the last committed entry arrives
 	sessions map[swarmnet.NodeID]*served // includes sessions that are being opened or closed
-	flushing bool
+	acks     []state.Command             // that wait to be proposed
+
+	steps    *dispatcher.Steps
+	flushing bool          // a round is about to begin
+	paused   time.Duration // no round begins before
 }
 
 // served is a session from the manager's side.
@@ -30,9 +34,15 @@ type served struct {
 }
 
 func newManager(n *node) *manager {
-	m := &manager{node: n, sessions: map[swarmnet.NodeID]*served{}}
+	m := &manager{node: n}
+	m.forget()
 	n.w.every(closeGoneEvery, m.closeLostSessions)
 	return m
+}
+
+// forget drops all that ends with the daemon.
+func (m *manager) forget() {
+	m.sessions, m.acks, m.steps, m.flushing = map[swarmnet.NodeID]*served{}, nil, &dispatcher.Steps{}, false
 }
 
 // learn applies the log up to an entry.
@@ -48,14 +58,18 @@ func (m *manager) learn(index int) {
 		return
 	}
 	m.flushing = true
-	m.w.after(coalesceFor, m.guard(func() {
-		m.flushing = false
-		for _, n := range m.w.nodes {
-			if ss := m.sessions[n.id]; ss != nil && ss.feed.Node != "" {
-				m.sendDelta(ss)
-			}
+	m.w.after(max(coalesceFor, m.paused-m.w.now), m.guard(m.round))
+}
+
+// round tells all sessions what has changed.
+func (m *manager) round() {
+	var cost dispatcher.Cost
+	for _, n := range m.w.nodes {
+		if ss := m.sessions[n.id]; ss != nil && ss.feed.Node != "" {
+			m.sendDelta(ss, &cost)
 		}
-	}))
+	}
+	m.flushing, m.paused = false, m.w.now+cost.Pause(m.view.NodeCount())
 }
 
 // open handles an agent's Hello. It commits the session to the state, and then sends the welcome and the complete set.
@@ -82,7 +96,7 @@ func (m *manager) open(s *stream, desc swarmnet.NodeDescription, epoch uint64, w
 			s.close(s.managerEnd)
 			return
 		}
-		ss.feed = dispatcher.Feed{Manager: m.id, Node: s.agent.id, Epoch: r[0].Epoch}
+		ss.feed = dispatcher.Feed{Manager: m.id, Node: s.agent.id, Epoch: r[0].Epoch, Steps: m.steps}
 		s.tell(func() { welcome(ss.feed.Epoch) })
 		if ss.feed.Check(m.view) != nil {
 			m.end(ss)
@@ -100,7 +114,9 @@ func (m *manager) end(ss *served) {
 func (m *manager) left(ss *served) {
 	if id := ss.stream.agent.id; m.sessions[id] == ss {
 		delete(m.sessions, id)
-		m.closeLostSessions()
+		if n, ok := m.view.Node(id); ok {
+			m.closeIfLost(n)
+		}
 	}
 }
 
@@ -110,22 +126,30 @@ func (m *manager) closeLostSessions() {
 		return
 	}
 	for n := range m.view.Nodes() {
-		if n.Status.State != swarmnet.NodeReady || n.Status.Manager != m.id || m.sessions[n.ID] != nil {
-			continue
-		}
-		stand := &served{} // placeholder, so that a new session begins only after the end of the old one
-		m.sessions[n.ID] = stand
-		cmd := state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: m.id}
-		m.w.group.propose(m.node, []state.Command{cmd}, func([]state.Result, bool) {
-			if m.sessions[n.ID] == stand {
-				delete(m.sessions, n.ID)
-			}
-		})
+		m.closeIfLost(n)
 	}
 }
 
+func (m *manager) closeIfLost(n swarmnet.Node) {
+	if n.Status.State != swarmnet.NodeReady || n.Status.Manager != m.id || m.sessions[n.ID] != nil {
+		return
+	}
+	stand := &served{} // placeholder, so that a new session begins only after the end of the old one
+	m.sessions[n.ID] = stand
+	cmd := state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: m.id}
+	m.w.group.propose(m.node, []state.Command{cmd}, func([]state.Result, bool) {
+		if m.sessions[n.ID] == stand {
+			delete(m.sessions, n.ID)
+		}
+	})
+}
+
 // overWire returns a copy of a value after encoding and decoding. So no memory is shared between the two sides.
-func overWire[T, P any](v T, to func(T) P, from func(P) (T, error)) T {
+// The nodes of a large cluster do share it, so that they fit into one process.
+func overWire[T, P any](w *World, v T, to func(T) P, from func(P) (T, error)) T {
+	if w.figures != nil {
+		return v
+	}
 	out, err := from(to(v))
 	if err != nil {
 		panic(err)
@@ -134,22 +158,23 @@ func overWire[T, P any](v T, to func(T) P, from func(P) (T, error)) T {
 }
 
 func (m *manager) sendComplete(ss *served) {
-	set := overWire(ss.feed.Complete(m.view), wire.AssignmentSetToProto, wire.AssignmentSetFromProto)
+	set := overWire(m.w, ss.feed.Complete(m.view), wire.AssignmentSetToProto, wire.AssignmentSetFromProto)
 	a := ss.stream.agent
 	ss.stream.tell(a.guard(func() { a.daemon.complete(ss.stream, set) }))
 }
 
-func (m *manager) sendDelta(ss *served) {
+func (m *manager) sendDelta(ss *served, cost *dispatcher.Cost) {
 	if ss.feed.Check(m.view) != nil {
 		m.end(ss)
 		return
 	}
 	d, news := ss.feed.Delta(m.view)
+	cost.Add(d, news)
 	if !news {
 		m.acknowledge(ss)
 		return
 	}
-	d = overWire(d, wire.DeltaToProto, wire.DeltaFromProto)
+	d = overWire(m.w, d, wire.DeltaToProto, wire.DeltaFromProto)
 	a := ss.stream.agent
 	ss.stream.tell(a.guard(func() { a.daemon.delta(ss.stream, d) }))
 }
@@ -160,14 +185,26 @@ func (m *manager) applied(ss *served, revision uint64) {
 	m.acknowledge(ss)
 }
 
+// acknowledge gathers the acknowledgements of all sessions for a moment, and proposes them together.
 func (m *manager) acknowledge(ss *served) {
-	if ack, waited := ss.feed.Acknowledge(m.view); waited {
-		m.w.group.propose(m.node, []state.Command{ack}, func(_ []state.Result, ok bool) {
-			if !ok && m.sessions[ss.feed.Node] == ss {
-				m.acknowledge(ss)
+	ack, waited := ss.feed.Acknowledge(m.view)
+	if !waited {
+		return
+	}
+	if m.acks = append(m.acks, ack); len(m.acks) > 1 {
+		return
+	}
+	m.w.after(coalesceFor, m.guard(func() {
+		acks := m.acks
+		m.acks = nil
+		m.w.group.propose(m.node, acks, func(_ []state.Result, ok bool) {
+			for _, c := range acks {
+				if ss := m.sessions[c.(state.Acknowledge).Node]; !ok && ss != nil && ss.feed.Node != "" {
+					m.acknowledge(ss)
+				}
 			}
 		})
-	}
+	}))
 }
 
 // report handles a batch of task statuses. It proposes them until they are committed or the session has ended.

@@ -10,7 +10,7 @@ const (
 	noticeFirst, noticeLast = 2500 * time.Millisecond, 5 * time.Second
 )
 
-func (w *World) link(a, b *node) link { return w.links[a.at][b.at] }
+func (w *World) link(a, b *node) *link { return &w.links[a.at][b.at] }
 
 // reaches reports whether packets from one machine arrive at the other.
 func (w *World) reaches(a, b *node) bool { return a == b && a.on || w.link(a, b).up }
@@ -30,11 +30,14 @@ func (w *World) reachesSince(a, b *node) time.Duration {
 
 // relink updates all links and their users. It is called after every change of a partition or of a machine's power.
 func (w *World) relink() {
+	if w.bulk {
+		return
+	}
 	for i, a := range w.nodes {
 		for j, b := range w.nodes {
 			up := i != j && a.on && b.on && a.side == b.side
 			if l := &w.links[i][j]; l.up != up {
-				*l = link{up, w.now}
+				l.up, l.since = up, w.now
 			}
 		}
 	}

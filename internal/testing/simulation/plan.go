@@ -6,7 +6,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
-	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/overlay"
 )
@@ -28,7 +27,7 @@ func (d *daemon) changed() {
 		return
 	}
 	d.planning = true
-	d.w.after(planAfter, d.guard(func() {
+	d.w.after(max(planAfter, d.paused-d.w.now), d.guard(func() {
 		d.planning = false
 		d.plan()
 	}))
@@ -39,9 +38,12 @@ func (d *daemon) plan() {
 		return
 	}
 	d.gossip.configure()
-	view := d.gossip.view()
-	d.want = desired.Compute(d.set, view, desired.Local{UnderlayMTU: 1500})
-	d.names, d.planned = records.Compute(d.set, view), d.set
+	last := d.reading
+	d.reading = d.readings.Next(d.set, d.gossip.view())
+	d.want = d.planner.Compute(d.reading, desired.Local{UnderlayMTU: 1500})
+	d.names, d.planned = d.book.Compute(d.reading), d.set
+	d.paused = d.w.now + min(pausePerObject*time.Duration(len(d.set.Nodes)+len(d.set.Endpoints)), mostPause)
+	d.w.figures.planned(d, last)
 	assigned := map[swarmnet.TaskID]bool{}
 	for _, t := range d.want.Tasks {
 		assigned[t.ID] = true

@@ -162,6 +162,7 @@ func (r *runner) publish(state gossip.EndpointState) {
 	for _, ep := range r.want.Endpoints {
 		if r.rows[ep.ID] != state {
 			r.rows[ep.ID], r.nets[ep.ID] = state, ep.Network
+			r.d.w.figures.published(r.d.w.now, ep.ID, state)
 			r.d.gossip.put(ep.Network, ep.ID, state)
 		}
 	}
@@ -169,6 +170,7 @@ func (r *runner) publish(state gossip.EndpointState) {
 
 func (r *runner) withdraw() {
 	for _, id := range sorted(r.rows) {
+		r.d.w.figures.published(r.d.w.now, id, gossip.EndpointUnknown)
 		r.d.gossip.remove(r.nets[id], id)
 		delete(r.rows, id)
 	}

@@ -53,6 +53,10 @@ func (w *World) quiet() {
 	if l := w.Differing(); len(l) > 0 {
 		w.fail("when all is quiet: %v", l)
 	}
+	w.tasksRunWhereTheyShould()
+}
+
+func (w *World) tasksRunWhereTheyShould() {
 	if err := w.group.truth().Check(); err != nil {
 		w.fail("the managers' state: %v", err)
 	}

@@ -14,13 +14,7 @@ func (d *daemon) connect(pause time.Duration) {
 		if d.stream != nil {
 			return
 		}
-		var managers []*node
-		for _, n := range d.w.nodes {
-			if n.manager != nil {
-				managers = append(managers, n)
-			}
-		}
-		m := managers[d.next%len(managers)]
+		m := d.w.nodes[d.next%managers]
 		d.next++
 		again := d.w.between(pauseFirst, pauseLast)
 		switch {
@@ -85,6 +79,7 @@ func (d *daemon) delta(s *stream, delta wire.Delta) {
 	if d.stream != s {
 		return
 	}
+	d.w.figures.told(d, delta)
 	if !d.fold.Delta(delta) {
 		if !d.asked {
 			d.asked = true

@@ -38,7 +38,7 @@ func (n *node) follows(s *state.State) (kernel, *records.Records) {
 // differs describes the first difference between a node's applied state and a state of the managers. It returns "" if
 // there is none.
 func (n *node) differs(s *state.State) string {
-	if n.daemon == nil {
+	if n.daemon == nil || n.daemon.names == nil {
 		return "its daemon does not run"
 	}
 	want, names := n.follows(s)
@@ -50,7 +50,7 @@ func (n *node) differs(s *state.State) string {
 		{"published ports", n.kernel.mesh, want.mesh},
 		{"sandboxes", n.kernel.sandbox, want.sandbox},
 		{"virtual addresses", n.kernel.vips, want.vips},
-		{"names", n.daemon.names, names},
+		{"names", n.daemon.names.String(), names.String()},
 	} {
 		if !reflect.DeepEqual(part.got, part.want) {
 			return part.what + " are " + difference(fmt.Sprintf("%+v", part.got), fmt.Sprintf("%+v", part.want))

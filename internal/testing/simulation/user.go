@@ -46,6 +46,10 @@ func (s *schedule) create(name string) state.Command {
 		spec.Ports = []swarmnet.PortSpec{{Target: 80}}
 	}
 	spec.Update = swarmnet.UpdateConfig{Parallelism: uint32(s.rnd.IntN(3)), Order: swarmnet.UpdateOrder(s.rnd.IntN(2)), Monitor: time.Second, FailureAction: swarmnet.FailureContinue}
+	return s.createService(spec)
+}
+
+func (s *schedule) createService(spec swarmnet.ServiceSpec) state.Command {
 	return state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(s.id("service")), Spec: spec}}
 }
 

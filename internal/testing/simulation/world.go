@@ -11,6 +11,9 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
+// managers is the number of nodes, from the first on, that are managers.
+const managers = 3
+
 // World is a simulated cluster with its network and machines.
 type World struct {
 	clock
@@ -22,6 +25,9 @@ type World struct {
 	// streams are the session streams with at least one open end.
 	streams  []*stream
 	data     *dataChecks   // nil in a run without data
+	figures  *figures      // nil unless the run measures a large cluster
+	bulk     bool          // see together
+	regroups bool          // memberships is about to run
 	ended    time.Duration // time when a workload last ended
 	failures []string
 	trace    []string // actions for the failure report
@@ -31,6 +37,7 @@ type World struct {
 type link struct {
 	up    bool
 	since time.Duration // time of the last change of up
+	news  news
 }
 
 // node is a machine. State that ends with the daemon is in daemon instead.
@@ -55,8 +62,10 @@ type node struct {
 
 // New creates a cluster with the given number of nodes. The first three are managers. It only has an ingress network.
 // For every third seed, the nodes' clocks differ by up to an hour.
-func New(seed uint64, nodes int) *World {
-	w := &World{clock: clock{rnd: rand.New(rand.NewPCG(seed, 1))}, byID: map[swarmnet.NodeID]*node{}}
+func New(seed uint64, nodes int) *World { return newWorld(seed, nodes, nil) }
+
+func newWorld(seed uint64, nodes int, f *figures) *World {
+	w := &World{clock: clock{rnd: rand.New(rand.NewPCG(seed, 1))}, byID: map[swarmnet.NodeID]*node{}, figures: f}
 	w.links = make([][]link, nodes)
 	for i := range nodes {
 		w.links[i] = make([]link, nodes)
@@ -65,20 +74,30 @@ func New(seed uint64, nodes int) *World {
 		if seed%3 == 2 {
 			n.fast = time.Duration(rand.New(rand.NewPCG(seed, uint64(2+i))).Int64N(int64(time.Hour)))
 		}
-		if i < 3 {
+		if i < managers {
 			n.manager = newManager(n)
 		}
 		w.nodes = append(w.nodes, n)
 		w.byID[n.id] = n
 	}
 	w.group = newGroup(w)
-	for _, n := range w.nodes {
-		n.on = true
-		n.start()
-	}
+	w.together(w.nodes, (*node).powerOn)
 	w.every(lookEvery, w.look)
 	return w
 }
+
+// together does the same to many nodes, and updates the links once.
+func (w *World) together(nodes []*node, do func(*node)) {
+	w.bulk = true
+	for _, n := range nodes {
+		do(n)
+	}
+	w.bulk = false
+	w.relink()
+}
+
+// perNode returns a delay that grows with the cluster.
+func (w *World) perNode(d time.Duration) time.Duration { return d * time.Duration(len(w.nodes)) }
 
 func (w *World) note(format string, args ...any) {
 	w.trace = append(w.trace, fmt.Sprintf("%8v ", w.now.Round(time.Millisecond))+fmt.Sprintf(format, args...))
@@ -92,7 +111,7 @@ func (w *World) fail(format string, args ...any) {
 }
 
 func (n *node) description() swarmnet.NodeDescription {
-	addr := netip.AddrFrom4([4]byte{192, 0, 2, byte(n.at + 1)})
+	addr := netip.AddrFrom4([4]byte{198, 18, byte(n.at / 250), byte(n.at%250 + 1)})
 	return swarmnet.NodeDescription{
 		Hostname: n.name, OS: "linux", Arch: "amd64", VTEP: addr, GossipAddr: netip.AddrPortFrom(addr, 7946),
 		APIAddr: netip.AddrPortFrom(addr, 2377).String(), UnderlayMTU: 1500, GossipPubKey: []byte(n.id),
@@ -104,10 +123,15 @@ func (n *node) description() swarmnet.NodeDescription {
 func (w *World) genesis() []state.Command {
 	spec := swarmnet.DefaultClusterSpec()
 	spec.TaskHistory = 1
+	ingress := swarmnet.NetworkSpec{Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true}
+	if w.figures != nil { // as docs/sizes.md says
+		spec.MemoryBudget = 2 << 30
+		ingress.IPAM = []swarmnet.IPAMConfig{{Subnet: netip.MustParsePrefix("10.255.0.0/20")}}
+	}
 	cmds := []state.Command{
 		state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("cluster")), Spec: spec}},
 		state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", "ingress")),
-			Spec: swarmnet.NetworkSpec{Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true}}},
+			Spec: ingress}},
 	}
 	for i, n := range w.nodes {
 		role := swarmnet.RoleWorker
@@ -144,7 +168,7 @@ func (n *node) stop() {
 	n.life++
 	n.daemon = nil
 	if n.manager != nil {
-		n.manager.sessions, n.manager.flushing = map[swarmnet.NodeID]*served{}, false
+		n.manager.forget()
 	}
 	n.w.relink()
 	n.w.hangUp(n)

@@ -1,0 +1,192 @@
+package simulation
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// A large cluster has a stack for each node: a network with five services of ten tasks. One stack in fifty has a port on
+// the mesh, so that every node knows its network.
+const (
+	stackServices, stackReplicas = 5, 10
+	publishedOneIn               = 50
+	rackOneIn                    = 25 // nodes
+	// calm is the time without a change after which a scene has ended. It is longer than all timers that its
+	// events start.
+	calm = 13 * time.Second
+)
+
+// scene is the result of one event in a large cluster. Its times are virtual.
+type scene struct {
+	took    time.Duration // from the event, or the end of the fault, until every node was as the managers say
+	changes int           // of endpoints
+	known   time.Duration // after which 99 of 100 of them were in the plan of every node with their network
+}
+
+// large leads a large cluster through its scenes, which build on each other.
+type large struct{ schedule }
+
+func newLarge(seed uint64, nodes int) *large {
+	l := &large{schedule{World: newWorld(seed, nodes, newFigures())}}
+	l.loss = 0.01
+	l.group.commit(l.time(), []state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
+	return l
+}
+
+// settle waits for the end of all changes. It then compares nodes with the computation from nothing.
+func (l *large) settle(compared []*node) scene {
+	began, f := l.now, l.figures
+	for f.stirred = l.now; l.now-f.stirred < calm && len(l.failures) == 0; l.run(time.Second) {
+		if l.now-began > 10*time.Minute {
+			l.fail("the cluster does not come to rest")
+		}
+	}
+	for _, n := range compared {
+		if why := n.differs(l.group.truth()); n.on && why != "" {
+			l.fail("%s: %s", n.name, why)
+		}
+	}
+	for v := range l.group.truth().Services() {
+		want, running := int(v.Spec.Replicas), 0
+		if v.Spec.Mode == swarmnet.Global {
+			want = len(slices.DeleteFunc(slices.Clone(l.nodes), func(n *node) bool { return !n.on }))
+		}
+		for t := range l.group.truth().TasksByService(v.ID) {
+			if t.Wanted() && t.SpecVersion == v.SpecVersion && t.Status.State == swarmnet.TaskRunning && l.byID[t.Node].on {
+				running++
+			}
+		}
+		if running != want {
+			l.fail("%s runs %d of %d tasks", v.Spec.Name, running, want)
+		}
+	}
+	s := scene{took: f.stirred + kernelLast - began}
+	s.changes, s.known = f.takeSpread()
+	return s
+}
+
+// sample returns about fifty nodes. Comparing all takes as long as a scene.
+func (l *large) sample() (out []*node) {
+	for i := l.rnd.IntN(len(l.nodes)/50 + 1); i < len(l.nodes); i += len(l.nodes)/50 + 1 {
+		out = append(out, l.nodes[i])
+	}
+	return out
+}
+
+// form lets all nodes come at once.
+func (l *large) form() scene {
+	s := l.settle(l.sample())
+	for n := range l.group.truth().Nodes() {
+		if n.Status.State != swarmnet.NodeReady || len(n.Ingress) == 0 {
+			l.fail("%s is %s, and has the addresses %v on the mesh", n.Name(), n.Status.State, n.Ingress)
+		}
+	}
+	return s
+}
+
+// fill creates all stacks at once.
+func (l *large) fill() scene {
+	for i := range l.nodes {
+		network := l.network(fmt.Sprint("stack", i)).(state.CreateNetwork)
+		cmds := []state.Command{network}
+		for j := range stackServices {
+			spec := serviceOn(network.Network.ID, fmt.Sprintf("stack%d_%d", i, j))
+			if spec.Replicas = stackReplicas; i%publishedOneIn == 0 && j == 0 {
+				spec.Ports = []swarmnet.PortSpec{{Target: 80}}
+			}
+			cmds = append(cmds, l.createService(spec))
+		}
+		l.user(cmds...)
+	}
+	return l.settle(l.sample())
+}
+
+func serviceOn(n swarmnet.NetworkID, name string) swarmnet.ServiceSpec {
+	return swarmnet.ServiceSpec{
+		Name: name, Task: swarmnet.TaskSpec{Command: []string{"x"}}, Networks: []swarmnet.NetworkAttachment{{Network: n}},
+	}
+}
+
+// global creates a service with a task on every node, all on one network.
+func (l *large) global() scene {
+	network := l.network("all").(state.CreateNetwork)
+	network.Network.Spec.IPAM = []swarmnet.IPAMConfig{{Subnet: netip.MustParsePrefix("172.16.0.0/19")}}
+	spec := serviceOn(network.Network.ID, "global")
+	spec.Mode = swarmnet.Global
+	spec.Update = swarmnet.UpdateConfig{Parallelism: uint32(len(l.nodes) / 4), Monitor: time.Second}
+	l.user(network, l.createService(spec))
+	return l.settle(l.sample())
+}
+
+// update replaces the tasks of the global service in four waves, and those of ten stacks one at a time.
+func (l *large) update() scene {
+	names := []string{"global"}
+	for i := range 10 {
+		names = append(names, fmt.Sprintf("stack%d_0", i))
+	}
+	for _, name := range names {
+		v, _ := l.group.truth().ServiceByName(name)
+		v.Spec.Task.ForceUpdate++
+		v.Spec.Update.Parallelism, v.Spec.Update.Monitor = max(1, v.Spec.Update.Parallelism), time.Second
+		l.user(state.UpdateService{ID: v.ID, Spec: v.Spec})
+	}
+	return l.settle(l.sample())
+}
+
+func (l *large) rack() []*node { return l.nodes[len(l.nodes)-max(2, len(l.nodes)/rackOneIn):] }
+
+func (l *large) loseRack() scene {
+	l.together(l.rack(), (*node).powerOff)
+	return l.settle(l.sample())
+}
+
+func (l *large) returnRack() scene {
+	l.together(l.rack(), (*node).powerOn)
+	return l.settle(append(l.sample(), l.rack()...))
+}
+
+// newLeader ends the leader's daemon and all sessions, so that all nodes come to the other two managers at once.
+func (l *large) newLeader() scene {
+	old := l.group.leader
+	old.stop()
+	l.together(l.nodes[:managers], l.hangUp)
+	l.after(3*time.Second, old.start)
+	before := l.group.truth().Revision()
+	s := l.settle(l.sample())
+	for t := range l.group.truth().Tasks() {
+		if t.Meta.Updated > before {
+			l.fail("the change of the leader has touched %s", t)
+		}
+	}
+	return s
+}
+
+// halves cuts the cluster in two for 20 s. The half with two managers replaces all tasks of the other.
+func (l *large) halves() scene {
+	l.together(l.nodes, func(n *node) { n.side = n.at % 2 })
+	l.run(20 * time.Second)
+	l.together(l.nodes, func(n *node) { n.side = 0 })
+	s := l.settle(l.nodes)
+	l.tasksRunWhereTheyShould()
+	return s
+}
+
+// idle returns the bytes a second that a node sends for the gossip's tables while nothing changes. It fails if the
+// managers or the sessions have anything to do.
+func (l *large) idle() float64 {
+	const span = 30 * time.Second
+	f := l.figures
+	began := l.now
+	f.counting, f.bytes = true, 0
+	l.run(span)
+	if f.counting = false; f.stirred > began {
+		l.fail("an idle cluster has changed")
+	}
+	return float64(f.bytes) / span.Seconds() / float64(len(l.nodes))
+}

@@ -1,0 +1,59 @@
+package simulation
+
+import (
+	"math"
+	"time"
+)
+
+// These delays stand for memberlist. The first two grow with the logarithm of the cluster's size above ten nodes.
+const (
+	deadFirst, deadLast     = 2500 * time.Millisecond, 4 * time.Second
+	rejoinFirst, rejoinLast = 100 * time.Millisecond, 2300 * time.Millisecond
+)
+
+// news is what two daemons are about to notice of each other.
+type news struct {
+	talks bool
+	lives [2]int
+	at    time.Duration
+}
+
+// memberships lets each pair of daemons detect after a delay whether they can reach each other.
+func (w *World) memberships() {
+	if w.regroups {
+		return
+	}
+	w.regroups = true
+	w.after(w.perNode(100*time.Microsecond), func() { // once for many calls
+		w.regroups = false
+		for i, a := range w.nodes {
+			for _, b := range w.nodes[:i] {
+				w.membership(a, b)
+			}
+		}
+	})
+}
+
+func (w *World) membership(a, b *node) {
+	now, lives, coming := w.talks(a, b), [2]int{a.life, b.life}, &w.link(a, b).news
+	says := func(of, about *node) bool { return of.daemon == nil || of.daemon.gossip.others[about.at].alive == now }
+	if says(a, b) && says(b, a) || coming.talks == now && coming.lives == lives && coming.at > w.now {
+		return
+	}
+	d := time.Duration(float64(w.between(deadFirst, deadLast)) * max(1, math.Log10(float64(len(w.nodes)))))
+	if now {
+		d = w.between(rejoinFirst, rejoinLast)
+	}
+	*coming = news{now, lives, w.now + d}
+	w.after(d, func() {
+		lists := func(of, about *node) bool { return of.daemon.gossip.others[about.at].listed }
+		if w.talks(a, b) != now || lives != [2]int{a.life, b.life} || now && !(lists(a, b) && lists(b, a)) {
+			return
+		}
+		for _, pair := range [][2]*node{{a, b}, {b, a}} {
+			if of, about := pair[0], pair[1]; of.daemon != nil {
+				of.daemon.gossip.note(about, now)
+			}
+		}
+	})
+}
