@@ -117,8 +117,7 @@ type alive struct {
 // for long enough.
 func (d *daemon) living(id swarmnet.ServiceID, set swarmnet.AssignmentSet) []alive {
 	var out []alive
-	for _, epID := range sorted(set.Endpoints) {
-		ep := set.Endpoints[epID]
+	for _, ep := range set.Endpoints {
 		if ep.Service != id || ep.Desired != swarmnet.DesireRunning || ep.State != swarmnet.TaskRunning || set.Nodes[ep.Node].Status.State == swarmnet.NodeDown {
 			continue
 		}
@@ -132,6 +131,7 @@ func (d *daemon) living(id swarmnet.ServiceID, set swarmnet.AssignmentSet) []ali
 			out = append(out, alive{ep, ep.TaskName})
 		}
 	}
+	slices.SortFunc(out, func(a, b alive) int { return strings.Compare(a.task, b.task) })
 	return out
 }
 
