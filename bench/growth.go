@@ -34,7 +34,7 @@ type growthCase struct {
 var growthCases = []growthCase{
 	// networks
 
-	// managers
+	{"managers", "services", 200, changeOnManager},
 
 	// nodes
 

@@ -41,12 +41,13 @@ var scenarios = []scenario{
 	{"policies", "a new connection with policies for 1,000 services against one without", policyCost},
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
 	{"growth", "how the cost of a change, a look and a node's share grows with the cluster", growth},
+	{"sizes", "what three managers need for up to 1,000 nodes that are stand-ins, and 50,000 tasks", managersBySize},
 }
 
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
 	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
-	"swarm", "startup", "growth",
+	"swarm", "startup", "growth", "sizes",
 }
 
 func main() {

@@ -36,6 +36,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"beacon":   beacon,
 	"arrivals": arrivals,
 
+	"crowd":   runCrowd,
 	"program": programNode,
 	"know":    knowEndpoints,
 	"publish": publish,
