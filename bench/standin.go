@@ -52,6 +52,8 @@ func (s *standIn) run(ctx context.Context, managers []string, next int) {
 func (s *standIn) session(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	late := time.AfterFunc(3*time.Second, cancel) // as an agent waits for the welcome
+	defer late.Stop()
 	conn, err := grpc.NewClient("passthrough:///"+addr, s.id.DialOptions()...)
 	if err != nil {
 		return err
@@ -77,6 +79,7 @@ func (s *standIn) session(ctx context.Context, addr string) error {
 		set := m.GetDelta().GetSet()
 		switch {
 		case m.GetWelcome() != nil:
+			late.Stop()
 			s.epoch = m.GetWelcome().GetEpoch()
 			go func() {
 				for sleep(ctx, m.GetWelcome().GetHeartbeatPeriod().AsDuration()) == nil {
