@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -160,6 +162,7 @@ func (a *Agent) take(r session.Reading) bool {
 	}
 	settings := member.Settings{
 		ClusterID: r.Set.Cluster.ID, ClusterEpoch: r.Set.Cluster.Epoch, Epoch: epoch, Keys: r.Set.Cluster.GossipKeys,
+		Networks: slices.AppendSeq([]swarmnet.NetworkID{}, maps.Keys(r.Set.Networks)),
 	}
 	for _, n := range r.Set.Nodes {
 		if n.Description.GossipAddr.IsValid() {
