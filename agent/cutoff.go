@@ -124,7 +124,11 @@ func (a *Agent) probeDisputedOnce(ctx context.Context) int {
 	var g errgroup.Group
 	g.SetLimit(parallelDisputes)
 	for _, id := range nodes {
-		g.Go(func() error { note(id, a.parts.paths.Echo(ctx, set, set.Nodes[id]) == nil); return nil })
+		g.Go(func() error {
+			dead := a.parts.gossip.View().Nodes[id] == gossip.Dead // a round of many nodes outlasts a short cut
+			note(id, dead && a.parts.paths.Echo(ctx, set, set.Nodes[id]) == nil)
+			return nil
+		})
 	}
 	_ = g.Wait() // no probe returns an error
 	return len(nodes)

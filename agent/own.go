@@ -121,4 +121,6 @@ func (noGossip) SetEndpoint(swarmnet.NetworkID, swarmnet.EndpointID, gossip.Endp
 func (noGossip) DeleteEndpoint(swarmnet.NetworkID, swarmnet.EndpointID) {}
 func (noGossip) Ping(swarmnet.NodeID, netip.AddrPort) error             { return errors.ErrUnsupported }
 func (noGossip) View() gossip.View                                      { return gossip.View{} }
+func (noGossip) SetAlarm(bool, int)                                     {}
+func (noGossip) Alarms() map[gossip.Way]int                             { return nil }
 func (noGossip) Changed() <-chan struct{}                               { return nil }

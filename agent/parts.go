@@ -91,6 +91,8 @@ type gossiper interface {
 	Run(ctx context.Context) error
 	Configure(s member.Settings) error
 	View() gossip.View
+	SetAlarm(encrypted bool, size int)
+	Alarms() map[gossip.Way]int
 	Ping(swarmnet.NodeID, netip.AddrPort) error
 	Changed() <-chan struct{}
 }

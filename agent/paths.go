@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"math"
 	"net/netip"
 	"sync"
 	"time"
@@ -79,7 +80,10 @@ func (a *Agent) probePaths(ctx context.Context) error {
 		}
 		peers := pathmtu.Peers(set)
 		a.probeDue(ctx, &table, net, peers)
-		a.adoptPath(table.MTU(peers))
+		// A way that is not measured yet may be the reason for the value that the node has reported.
+		if mtu := table.MTU(peers); !table.Behind() || mtu < a.ownMTU(math.MaxInt) {
+			a.adoptPath(mtu)
+		}
 	}
 }
 

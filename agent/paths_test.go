@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/pathmtu"
 	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
@@ -115,6 +116,10 @@ func TestPathsAreBelievedTwice(t *testing.T) {
 }
 
 func (fakeGossip) Ping(swarmnet.NodeID, netip.AddrPort) error { return nil }
+
+func (fakeGossip) SetAlarm(bool, int) {}
+
+func (fakeGossip) Alarms() map[gossip.Way]int { return nil }
 
 func (wide) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
 

@@ -20,15 +20,11 @@ import (
 
 // Sessions and gossip have other ports than the data path, so they say nothing about it. So every node sends
 // packets through the data path, and the kernels of the other nodes answer. If packets of any size are lost in either
-// direction, the node avoids that way.
+// direction, the node avoids that way. rounds.go chooses the packets.
 
 const (
 	// reachEvery is the interval of the checks. A loss is certain after two more seconds.
 	reachEvery = 2 * time.Second
-	// quietPeers is the most nodes that a node without traffic checks at a time.
-	quietPeers = 8
-	// smallestCheck is the size of the VXLAN packet with a TCP segment without data, and its IPv4 header.
-	smallestCheck = 102
 	// reportAfter is the age at which a loss counts as a failure. With failingFor, it outlasts the 5 s after which
 	// WireGuard repeats a handshake.
 	reportAfter = 2 * time.Second
@@ -73,21 +69,25 @@ func (r *reach) losses() map[gossip.Way]loss {
 	return maps.Clone(r.lost)
 }
 
-// sizes returns the sizes to check on a way in a round, in order: the smallest, the largest, and one between that
-// wanders. A size that was lost is repeated in its place.
-func (r *reach) sizes(w gossip.Way, round int) []int {
+// ways returns the state of the ways to peers, without their use and alarms. It forgets the losses of other nodes.
+func (r *reach) ways(peers []pathmtu.Peer, encrypted bool) ways {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	const stride = 0.6180339887 // the golden ratio spreads any number of rounds evenly
-	largest, at := r.largest[w.Encrypted], float64(round)*stride
-	if largest == 0 {
-		return nil
+	out := ways{largest: r.largest[encrypted], lost: map[swarmnet.NodeID]int{}, alarms: map[swarmnet.NodeID]int{}}
+	if out.largest > 0 {
+		out.peers = peers
 	}
-	between := smallestCheck + int((at-float64(int(at)))*float64(largest-smallestCheck))
-	if l, ok := r.lost[w]; ok && l.size < largest {
-		between = l.size
+	for w, l := range r.lost {
+		if w.Encrypted != encrypted {
+			continue
+		}
+		if _, ok := findPeer(out.peers, w.Node); ok {
+			out.lost[w.Node] = l.size
+		} else {
+			delete(r.lost, w)
+		}
 	}
-	return slices.Compact([]int{smallestCheck, between, largest})
+	return out
 }
 
 // note stores the sizes that a way has lost, in order, and reports whether it is now avoided or used anew.
@@ -124,32 +124,32 @@ func (r *reach) takeNarrow() (nodes []swarmnet.NodeID) {
 func (a *Agent) checkReach(ctx context.Context, encrypted bool) error {
 	var checker pathkernel.Checker
 	var entered uint64
-	for round := 0; ; round++ {
+	var plan *rounds
+	for {
 		next := time.After(pulse.In(reachEvery))
-		set := a.Assigned()
-		net, _ := pathNetOf(set)
-		peers := reachPeers(set, encrypted)
-		checked := map[swarmnet.NodeID]bool{}
-		for _, p := range peers {
-			checked[p.Node] = true
+		set, hadLosses := a.Assigned(), len(a.reach.losses()) > 0
+		w := a.reach.ways(reachPeers(set, encrypted), encrypted)
+		if plan == nil || len(w.peers) == 0 {
+			plan = newRounds(set.Self)
 		}
-		lost := a.reach.losses()
-		for w := range lost {
-			if w.Encrypted == encrypted && !checked[w.Node] {
-				a.reach.note(w, nil, false)
-			}
-		}
-		if len(peers) > quietPeers {
+		if len(w.peers) > idleFull {
 			was := entered
-			if entered = a.parts.paths.Entered(); entered == was {
-				peers = fewOf(peers, round, func(n swarmnet.NodeID) bool {
-					_, is := lost[gossip.Way{Node: n, Encrypted: encrypted}]
-					return is
-				})
+			if entered = a.parts.paths.Entered(); entered != was {
+				w.used = usedPeers(set, w.peers, encrypted)
 			}
 		}
+		for way, size := range a.parts.gossip.Alarms() {
+			if way.Encrypted == encrypted {
+				w.alarms[way.Node] = size
+			}
+		}
+		net, _ := pathNetOf(set)
 		net.encrypted = encrypted
-		if a.checkPeers(ctx, &checker, net, peers, round); len(lost) > 0 {
+		if open := plan.next(w); a.checkPeers(ctx, &checker, net, w.peers, open) {
+			plan.done(w, open)
+		}
+		a.parts.gossip.SetAlarm(encrypted, plan.alarm)
+		if hadLosses {
 			a.wakePlan() // for the report
 		}
 		select {
@@ -172,23 +172,34 @@ func reachPeers(set swarmnet.AssignmentSet, encrypted bool) []pathmtu.Peer {
 	})
 }
 
-// fewOf returns quietPeers of the peers, other ones in each round. It adds every peer for which must returns true.
-func fewOf(peers []pathmtu.Peer, round int, must func(swarmnet.NodeID) bool) (out []pathmtu.Peer) {
-	for i, p := range peers {
-		if (i+round*quietPeers)%len(peers) < quietPeers || must(p.Node) {
-			out = append(out, p)
+// usedPeers returns the peers to which traffic may take these ways: those with endpoints on the node's networks. Few
+// peers all count as used.
+func usedPeers(set swarmnet.AssignmentSet, peers []pathmtu.Peer, encrypted bool) []pathmtu.Peer {
+	if len(peers) <= busyFull {
+		return peers
+	}
+	net, _ := pathNetOf(set)
+	networks, used := map[swarmnet.NetworkID]bool{}, map[swarmnet.NodeID]bool{}
+	for id, n := range set.Networks {
+		networks[id] = n.Encrypted || !encrypted || net.encrypted // see unreached
+	}
+	for _, ep := range set.Endpoints {
+		if networks[ep.Network] {
+			used[ep.Node] = true
 		}
 	}
-	return out
+	return peersIn(peers, used)
 }
 
-// checkPeers runs one round. A way is used again as soon as all its packets are answered.
-func (a *Agent) checkPeers(ctx context.Context, c *pathkernel.Checker, net pathNet, peers []pathmtu.Peer, round int) {
+// checkPeers runs one round, and removes the answered sizes from open. A way is used again as soon as all its packets
+// are answered. It returns false if there is no result.
+func (a *Agent) checkPeers(ctx context.Context, c *pathkernel.Checker, net pathNet, peers []pathmtu.Peer,
+	open map[swarmnet.NodeID][]int) bool {
 	var checks []pathkernel.Check
-	open, answers := map[swarmnet.NodeID][]int{}, map[swarmnet.NodeID]bool{}
+	answers := map[swarmnet.NodeID]bool{}
 	for _, p := range peers {
-		for _, size := range a.reach.sizes(gossip.Way{Node: p.Node, Encrypted: net.encrypted}, round) {
-			checks, open[p.Node] = append(checks, pathkernel.Check{To: p, Size: size}), append(open[p.Node], size)
+		for _, size := range open[p.Node] {
+			checks = append(checks, pathkernel.Check{To: p, Size: size})
 		}
 	}
 	note := func(n swarmnet.NodeID) {
@@ -204,7 +215,7 @@ func (a *Agent) checkPeers(ctx context.Context, c *pathkernel.Checker, net pathN
 		a.wakePlan()
 	}
 	if len(checks) == 0 {
-		return
+		return false
 	}
 	err := a.parts.paths.Check(ctx, c, net, checks, func(i int) {
 		n := checks[i].To.Node
@@ -216,11 +227,12 @@ func (a *Agent) checkPeers(ctx context.Context, c *pathkernel.Checker, net pathN
 	})
 	if err != nil { // the fabric may not exist yet
 		a.cfg.Logger.Debug("the data path is not checked", "err", err)
-		return
+		return false
 	}
 	for n := range open {
 		note(n)
 	}
+	return true
 }
 
 // unreached returns the ways to avoid. The routing mesh to every task passes the tunnel if the ingress network does.

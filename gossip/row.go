@@ -14,6 +14,7 @@ type Kind uint8
 const (
 	EndpointKind Kind = iota + 1 // Name is an endpoint id; the value is an EndpointState
 	PeerKind                     // Name is a node id
+	alarmKind                    // see alarm.go
 )
 
 // RowKey identifies a row of an owner.

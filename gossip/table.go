@@ -43,6 +43,7 @@ type Table struct {
 	digest   Digest
 	local    localRows
 	followed followed
+	alarms   map[Way]int
 }
 
 // chain is the state of one owner: a whole state and the changes after it.
@@ -71,6 +72,7 @@ func NewTable(opt Options) *Table {
 		opt:      opt,
 		keys:     map[swarmnet.NodeID]ed25519.PublicKey{},
 		chains:   map[swarmnet.NodeID]*chain{},
+		alarms:   map[Way]int{},
 		local:    localRows{rows: map[RowKey][]byte{}},
 		followed: followed{rows: View{Endpoints: map[swarmnet.EndpointID]EndpointRow{}}},
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"maps"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -180,6 +181,27 @@ func TestRestartedOwnerOutlivesItsEarlierLife(t *testing.T) {
 	if v := p["b"].View(nil); len(v.Endpoints) != 1 || v.Endpoints["new"].State != EndpointReady {
 		t.Errorf("view is %v", v.Endpoints)
 	}
+}
+
+func TestAlarmsComeAndGo(t *testing.T) {
+	p := peers(t, "a", "b")
+	a, b := p["a"], p["b"]
+	b.Follow(nil)
+	set := func(encrypted bool, size int, want map[Way]int) {
+		t.Helper()
+		if err := a.SetAlarm(encrypted, size); err != nil {
+			t.Fatal(err)
+		}
+		receive(t, b, a.Flush(), Applied)
+		if got := b.Alarms(); !maps.Equal(got, want) || b.Generation() != 0 {
+			t.Errorf("the alarms are %v, not %v; the view has changed %d times", got, want, b.Generation())
+		}
+	}
+	set(false, 102, map[Way]int{{"a", false}: 102})
+	set(true, 1400, map[Way]int{{"a", false}: 102, {"a", true}: 1400})
+	set(false, 0, map[Way]int{{"a", true}: 1400})
+	a.Restart(Version{Epoch: 2})
+	set(true, 0, nil)
 }
 
 func TestRowOfTwoOwners(t *testing.T) {

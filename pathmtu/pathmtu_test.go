@@ -2,6 +2,7 @@ package pathmtu
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
@@ -127,6 +128,45 @@ func TestTable(t *testing.T) {
 	if len(table.ways) != 1 {
 		t.Errorf("a node that is gone is remembered: %v", table.ways)
 	}
+}
+
+// Among 1,000 peers, the work is bounded at any time, and the least size follows the paths.
+func TestTableOfManyPeers(t *testing.T) {
+	var peers []Peer
+	for i := range 1000 {
+		peers = append(peers, Peer{Node: swarmnet.NodeID(fmt.Sprint(i))})
+	}
+	var table Table
+	now := time.Unix(1000, 0)
+	run := func(d time.Duration, size func(Peer) int, least int) (checks, searches int) {
+		t.Helper()
+		for end := now.Add(d); now.Before(end); now = now.Add(2 * time.Second) {
+			due := table.Due(peers, now)
+			if checks += len(due); len(due) > mostUrgent+2 {
+				t.Fatalf("%d paths are due at once", len(due))
+			}
+			for _, p := range due {
+				if table.Last(p, now) == 0 {
+					searches++
+				}
+				table.Note(p, size(p), now)
+			}
+		}
+		if got := table.MTU(peers); got != least {
+			t.Fatalf("the least is %d, want %d", got, least)
+		}
+		return checks, searches
+	}
+	all := func(size int) func(Peer) int { return func(Peer) int { return size } }
+	run(70*time.Second, all(1400), 1400)
+	now = now.Add(RaiseEvery)
+	if checks, searches := run(RaiseEvery, all(1400), 1400); checks > few*int(RaiseEvery/CheckEvery) || searches > few {
+		t.Errorf("%d checks and %d full searches in %v", checks, searches, RaiseEvery)
+	}
+	run(80*time.Second, all(1500), 1500) // this node's link has become wider
+	table.Recheck("500")
+	run(time.Second, func(p Peer) int { return map[bool]int{true: 1300, false: 1500}[p.Node == "500"] }, 1300)
+	run(CheckEvery*3/2+2*time.Second, all(1500), 1500)
 }
 
 func TestPeers(t *testing.T) {

@@ -1,23 +1,34 @@
 package pathmtu
 
 import (
+	"cmp"
+	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 )
 
 const (
-	// CheckEvery is the interval at which a path is checked.
+	// CheckEvery is the interval at which a path is checked. With more than four peers, the paths take turns.
 	CheckEvery = 20 * time.Second
 	// RaiseEvery is the interval of a full search on a path that drops large packets, because its MTU may have
 	// increased (PMTU_RAISE_TIMER of RFC 8899). Every check notices if the path accepts all sizes again.
 	RaiseEvery = 10 * time.Minute
+	// few is the most paths that are checked within CheckEvery, and searched in full within RaiseEvery.
+	few = 4
+	// mostUrgent is the most new or suspect paths that are due at a time.
+	mostUrgent = 32
 )
 
 // Table has the measured MTUs of the paths to other nodes. The zero Table is empty.
 type Table struct {
 	ways map[swarmnet.NodeID]way
+	// checked and searched are the times of the last regular turn and of the last full search.
+	checked, searched time.Time
+	skip              int // urgent paths that have had their turn
+	behind            bool
 }
 
 type way struct {
@@ -25,18 +36,44 @@ type way struct {
 	size     int // 0: there has never been a reply
 	checked  time.Time
 	searched time.Time
+	outdated bool // another path of the same size has become wider
 }
 
-// Due returns the peers to check now.
+// Due returns the peers to check now. Their number does not grow with that of the peers.
 func (t *Table) Due(peers []Peer, now time.Time) []Peer {
-	var out []Peer
+	var urgent, old []Peer
 	for _, p := range peers {
-		if w, ok := t.ways[p.Node]; !ok || w.vtep != p.VTEP || now.Sub(w.checked) >= CheckEvery {
-			out = append(out, p)
+		switch w, ok := t.ways[p.Node]; {
+		case !ok || w.vtep != p.VTEP || w.checked.IsZero():
+			urgent = append(urgent, p)
+		case now.Sub(w.checked) >= CheckEvery:
+			old = append(old, p)
 		}
 	}
-	return out
+	if t.behind = len(urgent) > mostUrgent; t.behind {
+		t.skip = (t.skip + mostUrgent) % len(urgent) // paths that cannot be probed must not hold up the others
+		urgent = slices.Concat(urgent[t.skip:], urgent[:t.skip])[:mostUrgent]
+	}
+	if len(peers) > few {
+		old = t.inTurn(old, now)
+	}
+	return append(old, urgent...)
 }
+
+// inTurn returns the path that has waited longest, and the same among the narrowest paths, which set the node's MTU.
+func (t *Table) inTurn(old []Peer, now time.Time) []Peer {
+	if len(old) == 0 || now.Sub(t.checked) < 2*CheckEvery/few {
+		return nil
+	}
+	t.checked = now
+	age := func(a, b Peer) int { return t.ways[a.Node].checked.Compare(t.ways[b.Node].checked) }
+	width := func(p Peer) int { return cmp.Or(t.ways[p.Node].size, math.MaxInt) }
+	narrowest := slices.MinFunc(old, func(a, b Peer) int { return cmp.Or(cmp.Compare(width(a), width(b)), age(a, b)) })
+	return slices.Compact([]Peer{slices.MinFunc(old, age), narrowest})
+}
+
+// Behind reports whether the last call of Due has left out paths that are new or suspect.
+func (t *Table) Behind() bool { return t.behind }
 
 // Recheck makes a node's path due.
 func (t *Table) Recheck(n swarmnet.NodeID) {
@@ -49,10 +86,15 @@ func (t *Table) Recheck(n swarmnet.NodeID) {
 // Last returns the previous result for a peer, or 0 if a full search is due.
 func (t *Table) Last(p Peer, now time.Time) int {
 	w := t.ways[p.Node]
-	if w.vtep != p.VTEP || now.Sub(w.searched) >= RaiseEvery {
+	if w.vtep != p.VTEP || t.searchDue(w, now) {
 		return 0
 	}
 	return w.size
+}
+
+func (t *Table) searchDue(w way, now time.Time) bool {
+	inTurn := len(t.ways) <= few || now.Sub(t.searched) >= RaiseEvery/few
+	return w.outdated || now.Sub(w.searched) >= RaiseEvery && inTurn
 }
 
 // Note stores a result. If size is 0, there was no reply, and the previous result stays.
@@ -61,8 +103,16 @@ func (t *Table) Note(p Peer, size int, now time.Time) {
 	if w.vtep != p.VTEP {
 		w = way{vtep: p.VTEP}
 	}
-	if size > 0 && (size != w.size || now.Sub(w.searched) >= RaiseEvery) {
-		w.size, w.searched = size, now
+	if w.size > 0 && size > w.size && !w.outdated { // paths of one size probably share their narrow link
+		for n, other := range t.ways {
+			if other.size == w.size {
+				other.checked, other.outdated = time.Time{}, true
+				t.ways[n] = other
+			}
+		}
+	}
+	if size > 0 && (size != w.size || t.searchDue(w, now)) {
+		w.size, w.searched, w.outdated, t.searched = size, now, false, now
 	}
 	w.checked = now
 	if t.ways == nil {

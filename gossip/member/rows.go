@@ -19,6 +19,21 @@ func (m *Member) DeleteEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID) {
 	m.changeRow(func(s *gossip.Speaker) error { s.Delete(key); return nil }, func() { delete(m.earlyRows, key) })
 }
 
+// SetAlarm publishes or ends an alarm: see gossip.Table.SetAlarm. It does nothing before Configure.
+func (m *Member) SetAlarm(encrypted bool, size int) {
+	m.changeRow(func(s *gossip.Speaker) error { return s.SetAlarm(encrypted, size) }, func() {})
+}
+
+// Alarms returns the ways to the nodes that have an alarm, with the size of the lost packets.
+func (m *Member) Alarms() map[gossip.Way]int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.speaker == nil {
+		return nil
+	}
+	return m.speaker.Alarms()
+}
+
 // changeRow changes a row of this node. Before there is a table, it changes the rows with which the table will start.
 func (m *Member) changeRow(change func(*gossip.Speaker) error, early func()) {
 	m.mu.Lock()

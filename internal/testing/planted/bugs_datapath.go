@@ -128,9 +128,15 @@ func dataPathBugs() []Bug {
 		Test: Test{"gossip", "TestUsable"},
 		Why:  "Connections hang on a node that the data path does not reach.",
 	}, {
-		Name: "ingress-lost-size-forgotten", File: "agent/reach.go",
-		Old:  "ok && l.size < largest {",
-		New:  "ok && l.size < 0 {",
+		Name: "ingress-alarm-unheard", File: "agent/rounds.go",
+		Old:  "	add(inTurn(alarmed, &r.lastAlarmed, troubled))\n",
+		New:  "	_ = alarmed\n",
+		Test: Test{"agent", "TestAllNodesAvoidADeadDataPathInTime"},
+		Why:  "Most nodes of a large cluster use a node without a data path for minutes.",
+	}, {
+		Name: "ingress-lost-size-forgotten", File: "agent/rounds.go",
+		Old:  "smallestCheck, w.lost[p.Node], ",
+		New:  "smallestCheck, ",
 		Test: Test{"agent", "TestLostSizesAreFoundAndRepeated"},
 		Why:  "A path that loses some sizes is used again in the next round.",
 	}, {

@@ -32,6 +32,8 @@ const (
 	GossipTable_GOSSIP_TABLE_ENDPOINT GossipTable = 1
 	// The key is a node id.
 	GossipTable_GOSSIP_TABLE_PEER GossipTable = 2
+	// The key is "vxlan" or "wireguard", and the value a GossipAlarm.
+	GossipTable_GOSSIP_TABLE_ALARM GossipTable = 3
 )
 
 // Enum value maps for GossipTable.
@@ -40,11 +42,13 @@ var (
 		0: "GOSSIP_TABLE_UNSPECIFIED",
 		1: "GOSSIP_TABLE_ENDPOINT",
 		2: "GOSSIP_TABLE_PEER",
+		3: "GOSSIP_TABLE_ALARM",
 	}
 	GossipTable_value = map[string]int32{
 		"GOSSIP_TABLE_UNSPECIFIED": 0,
 		"GOSSIP_TABLE_ENDPOINT":    1,
 		"GOSSIP_TABLE_PEER":        2,
+		"GOSSIP_TABLE_ALARM":       3,
 	}
 )
 
@@ -176,6 +180,52 @@ func (x *GossipEndpoint) GetState() GossipEndpointState {
 	return GossipEndpointState_GOSSIP_ENDPOINT_STATE_UNSPECIFIED
 }
 
+// GossipAlarm asks all nodes to check their data path to the owner, because most of its own checks fail.
+type GossipAlarm struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Size of the lost VXLAN packets with their IP header, in octets.
+	Size          uint32 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GossipAlarm) Reset() {
+	*x = GossipAlarm{}
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GossipAlarm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GossipAlarm) ProtoMessage() {}
+
+func (x *GossipAlarm) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GossipAlarm.ProtoReflect.Descriptor instead.
+func (*GossipAlarm) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GossipAlarm) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
 // GossipChange sets or deletes a row.
 type GossipChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -191,7 +241,7 @@ type GossipChange struct {
 
 func (x *GossipChange) Reset() {
 	*x = GossipChange{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -203,7 +253,7 @@ func (x *GossipChange) String() string {
 func (*GossipChange) ProtoMessage() {}
 
 func (x *GossipChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -216,7 +266,7 @@ func (x *GossipChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipChange.ProtoReflect.Descriptor instead.
 func (*GossipChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GossipChange) GetNetwork() string {
@@ -267,7 +317,7 @@ type GossipVersion struct {
 
 func (x *GossipVersion) Reset() {
 	*x = GossipVersion{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -279,7 +329,7 @@ func (x *GossipVersion) String() string {
 func (*GossipVersion) ProtoMessage() {}
 
 func (x *GossipVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -292,7 +342,7 @@ func (x *GossipVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipVersion.ProtoReflect.Descriptor instead.
 func (*GossipVersion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GossipVersion) GetEpoch() uint64 {
@@ -325,7 +375,7 @@ type GossipBatch struct {
 
 func (x *GossipBatch) Reset() {
 	*x = GossipBatch{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +387,7 @@ func (x *GossipBatch) String() string {
 func (*GossipBatch) ProtoMessage() {}
 
 func (x *GossipBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +400,7 @@ func (x *GossipBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipBatch.ProtoReflect.Descriptor instead.
 func (*GossipBatch) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GossipBatch) GetOwner() string {
@@ -401,7 +451,7 @@ type GossipSigned struct {
 
 func (x *GossipSigned) Reset() {
 	*x = GossipSigned{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +463,7 @@ func (x *GossipSigned) String() string {
 func (*GossipSigned) ProtoMessage() {}
 
 func (x *GossipSigned) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +476,7 @@ func (x *GossipSigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipSigned.ProtoReflect.Descriptor instead.
 func (*GossipSigned) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GossipSigned) GetBatch() []byte {
@@ -456,7 +506,7 @@ type GossipHead struct {
 
 func (x *GossipHead) Reset() {
 	*x = GossipHead{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +518,7 @@ func (x *GossipHead) String() string {
 func (*GossipHead) ProtoMessage() {}
 
 func (x *GossipHead) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +531,7 @@ func (x *GossipHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipHead.ProtoReflect.Descriptor instead.
 func (*GossipHead) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GossipHead) GetOwner() string {
@@ -527,7 +577,7 @@ type GossipMessage struct {
 
 func (x *GossipMessage) Reset() {
 	*x = GossipMessage{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +589,7 @@ func (x *GossipMessage) String() string {
 func (*GossipMessage) ProtoMessage() {}
 
 func (x *GossipMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +602,7 @@ func (x *GossipMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipMessage.ProtoReflect.Descriptor instead.
 func (*GossipMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GossipMessage) GetFrom() string {
@@ -610,7 +660,9 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\n" +
 	"\x18swarmnet/v1/gossip.proto\x12\vswarmnet.v1\"H\n" +
 	"\x0eGossipEndpoint\x126\n" +
-	"\x05state\x18\x01 \x01(\x0e2 .swarmnet.v1.GossipEndpointStateR\x05state\"\x9a\x01\n" +
+	"\x05state\x18\x01 \x01(\x0e2 .swarmnet.v1.GossipEndpointStateR\x05state\"!\n" +
+	"\vGossipAlarm\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\rR\x04size\"\x9a\x01\n" +
 	"\fGossipChange\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12.\n" +
 	"\x05table\x18\x02 \x01(\x0e2\x18.swarmnet.v1.GossipTableR\x05table\x12\x10\n" +
@@ -641,11 +693,12 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\bcomplete\x18\x04 \x01(\x06R\bcomplete\x12-\n" +
 	"\x05pulls\x18\x05 \x03(\v2\x17.swarmnet.v1.GossipHeadR\x05pulls\x12\x12\n" +
 	"\x04root\x18\x06 \x01(\x06R\x04root\x12\x18\n" +
-	"\abuckets\x18\a \x03(\x06R\abuckets*]\n" +
+	"\abuckets\x18\a \x03(\x06R\abuckets*u\n" +
 	"\vGossipTable\x12\x1c\n" +
 	"\x18GOSSIP_TABLE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15GOSSIP_TABLE_ENDPOINT\x10\x01\x12\x15\n" +
-	"\x11GOSSIP_TABLE_PEER\x10\x02*\x9f\x01\n" +
+	"\x11GOSSIP_TABLE_PEER\x10\x02\x12\x16\n" +
+	"\x12GOSSIP_TABLE_ALARM\x10\x03*\x9f\x01\n" +
 	"\x13GossipEndpointState\x12%\n" +
 	"!GOSSIP_ENDPOINT_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18GOSSIP_ENDPOINT_STATE_UP\x10\x01\x12\x1f\n" +
@@ -665,27 +718,28 @@ func file_swarmnet_v1_gossip_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_gossip_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_swarmnet_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_swarmnet_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_swarmnet_v1_gossip_proto_goTypes = []any{
 	(GossipTable)(0),         // 0: swarmnet.v1.GossipTable
 	(GossipEndpointState)(0), // 1: swarmnet.v1.GossipEndpointState
 	(*GossipEndpoint)(nil),   // 2: swarmnet.v1.GossipEndpoint
-	(*GossipChange)(nil),     // 3: swarmnet.v1.GossipChange
-	(*GossipVersion)(nil),    // 4: swarmnet.v1.GossipVersion
-	(*GossipBatch)(nil),      // 5: swarmnet.v1.GossipBatch
-	(*GossipSigned)(nil),     // 6: swarmnet.v1.GossipSigned
-	(*GossipHead)(nil),       // 7: swarmnet.v1.GossipHead
-	(*GossipMessage)(nil),    // 8: swarmnet.v1.GossipMessage
+	(*GossipAlarm)(nil),      // 3: swarmnet.v1.GossipAlarm
+	(*GossipChange)(nil),     // 4: swarmnet.v1.GossipChange
+	(*GossipVersion)(nil),    // 5: swarmnet.v1.GossipVersion
+	(*GossipBatch)(nil),      // 6: swarmnet.v1.GossipBatch
+	(*GossipSigned)(nil),     // 7: swarmnet.v1.GossipSigned
+	(*GossipHead)(nil),       // 8: swarmnet.v1.GossipHead
+	(*GossipMessage)(nil),    // 9: swarmnet.v1.GossipMessage
 }
 var file_swarmnet_v1_gossip_proto_depIdxs = []int32{
 	1, // 0: swarmnet.v1.GossipEndpoint.state:type_name -> swarmnet.v1.GossipEndpointState
 	0, // 1: swarmnet.v1.GossipChange.table:type_name -> swarmnet.v1.GossipTable
-	4, // 2: swarmnet.v1.GossipBatch.version:type_name -> swarmnet.v1.GossipVersion
-	3, // 3: swarmnet.v1.GossipBatch.changes:type_name -> swarmnet.v1.GossipChange
-	4, // 4: swarmnet.v1.GossipHead.version:type_name -> swarmnet.v1.GossipVersion
-	6, // 5: swarmnet.v1.GossipMessage.batches:type_name -> swarmnet.v1.GossipSigned
-	7, // 6: swarmnet.v1.GossipMessage.heads:type_name -> swarmnet.v1.GossipHead
-	7, // 7: swarmnet.v1.GossipMessage.pulls:type_name -> swarmnet.v1.GossipHead
+	5, // 2: swarmnet.v1.GossipBatch.version:type_name -> swarmnet.v1.GossipVersion
+	4, // 3: swarmnet.v1.GossipBatch.changes:type_name -> swarmnet.v1.GossipChange
+	5, // 4: swarmnet.v1.GossipHead.version:type_name -> swarmnet.v1.GossipVersion
+	7, // 5: swarmnet.v1.GossipMessage.batches:type_name -> swarmnet.v1.GossipSigned
+	8, // 6: swarmnet.v1.GossipMessage.heads:type_name -> swarmnet.v1.GossipHead
+	8, // 7: swarmnet.v1.GossipMessage.pulls:type_name -> swarmnet.v1.GossipHead
 	8, // [8:8] is the sub-list for method output_type
 	8, // [8:8] is the sub-list for method input_type
 	8, // [8:8] is the sub-list for extension type_name
@@ -704,7 +758,7 @@ func file_swarmnet_v1_gossip_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_gossip_proto_rawDesc), len(file_swarmnet_v1_gossip_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
