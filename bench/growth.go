@@ -36,7 +36,7 @@ var growthCases = []growthCase{
 
 	{"managers", "services", 200, changeOnManager},
 
-	// nodes
+	{"nodes", "nodes", 5, growingNodes},
 
 	// addresses
 }
