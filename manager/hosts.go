@@ -23,7 +23,7 @@ func (m *Manager) hosts(n swarmnet.Node, seen ...string) []string {
 	} else {
 		claimed = append(claimed, hostOf(n.Description.APIAddr))
 	}
-	for o := range m.View().Nodes() {
+	for o := range m.View().Shared().Nodes() {
 		if o.ID != n.ID && o.Spec.Role == swarmnet.RoleManager {
 			claimed = slices.DeleteFunc(claimed, func(c string) bool {
 				return strings.EqualFold(c, o.Description.Hostname) || c == hostOf(o.Description.APIAddr)

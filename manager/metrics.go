@@ -3,7 +3,6 @@ package manager
 import (
 	"math"
 	"net/netip"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -92,19 +91,17 @@ func collectNodes(s *metrics.Scrape, v *state.State) {
 }
 
 func collectServices(s *metrics.Scrape, v *state.State) {
-	nodes := slices.Collect(v.Nodes())
 	for service := range v.Services() {
 		if service.Removing {
 			continue
 		}
 		name, update := service.Spec.Name, service.Update.State
-		tasks := slices.Collect(v.TasksByService(service.ID))
-		s.Add(metrics.ServiceTasksDesired, float64(orchestrator.Status(service, tasks, nodes).Desired), name)
+		s.Add(metrics.ServiceTasksDesired, float64(orchestrator.StatusIn(v, service).Desired), name)
 		paused := update == swarmnet.UpdatePaused || update == swarmnet.UpdateRollbackPaused
 		s.AddBool(metrics.ServiceUpdatePaused, paused, name)
 		count := map[swarmnet.TaskState]float64{}
-		for _, t := range tasks {
-			if t.Desired <= swarmnet.DesireRunning && (t.Standalone() || !v.Lost(t)) {
+		for t := range v.Shared().TasksByService(service.ID) {
+			if t.Desired <= swarmnet.DesireRunning && (t.Standalone() || !v.Shared().Lost(t)) {
 				count[t.Status.State]++
 			}
 		}

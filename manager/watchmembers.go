@@ -58,7 +58,7 @@ func (m *Manager) watchMembers(ctx context.Context) error {
 // closeLostSessions closes the sessions of managers that are not alive.
 func (m *Manager) closeLostSessions(ctx context.Context, view *state.State, alive func(swarmnet.NodeID) bool) {
 	var cmds []state.Command
-	for n := range view.Nodes() {
+	for n := range view.Shared().Nodes() {
 		if n.Status.State == swarmnet.NodeReady && n.Status.Manager != "" && !alive(n.Status.Manager) {
 			cmds = append(cmds, state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager})
 		}
@@ -139,7 +139,7 @@ func (m *Manager) removeMember(ctx context.Context, p raftnode.Member) {
 func (m *Manager) recordRemoved(ctx context.Context) {
 	var cmds []state.Command
 	view, members := m.View(), m.Raft().Members
-	for n := range view.Nodes() {
+	for n := range view.Shared().Nodes() {
 		member := slices.ContainsFunc(members, func(p raftnode.Member) bool { return p.ID == n.RaftID })
 		if n.Spec.Role != swarmnet.RoleManager && n.RaftID != 0 && !member {
 			cmds = append(cmds, state.ClearRaftID{Node: n.ID}, state.SetNodeRole{ID: n.ID, Role: swarmnet.RoleWorker})

@@ -94,10 +94,7 @@ func (p *planner) subnets(n swarmnet.Network) ([]swarmnet.Subnet, bool) {
 	for i, wish := range ipam.Wishes(n.Spec) {
 		prefix := wish.Subnet
 		if !prefix.IsValid() {
-			var used []netip.Prefix
-			for o := range p.view.Networks() {
-				used = append(used, state.Prefixes(*o)...)
-			}
+			used := slices.Collect(p.view.Subnets())
 			var ok bool
 			if prefix, ok = ipam.NextBeside(pools(p.cluster), i == 1, used, p.routes()); !ok {
 				return nil, false

@@ -35,14 +35,26 @@ const (
 // that its formula can change without a feature level. limits.MaxTasks bounds what passes it.
 type budget struct {
 	mu      sync.Mutex
-	pending int64              // growth by the commands that are being proposed
-	sizes   map[revision]sizes // of the objects of the last State, because computing them takes long
+	pending int64 // growth by the commands that are being proposed
+	ledger  ledger
 }
 
-// revision identifies one version of an object.
-type revision struct {
-	id      string
-	updated uint64
+// cost is the need of objects once all services have their tasks and a full history.
+type cost struct{ bytes, tasks int64 }
+
+// mostCost bounds each part of an object's cost, so that their sum fits into an integer.
+const mostCost = 1 << 46
+
+func (c cost) plus(o cost) cost  { return cost{c.bytes + o.bytes, c.tasks + o.tasks} }
+func (c cost) minus(o cost) cost { return cost{c.bytes - o.bytes, c.tasks - o.tasks} }
+
+// ledger has the cost of each object of a State, so that the next State costs only its changes.
+type ledger struct {
+	mark    state.Mark
+	nodes   int    // on these two,
+	history uint32 // the costs of services depend
+	costs   map[state.Ref]cost
+	sum     cost
 }
 
 // sizes are the variable parts of an object's cost, in bytes.
@@ -68,10 +80,7 @@ func (b *budget) reserve(view func() *state.State, cmd state.Command) (done func
 	if !d.Do(cmd).Changed {
 		return func() {}, nil // the state gives the reason
 	}
-	known := make(map[revision]sizes, len(b.sizes))
-	before := need(v, b.sizes, known)
-	b.sizes = known
-	after := need(d.View(), known, nil)
+	before, after := b.ledger.follow(v), b.ledger.foresee(d.View())
 	growth := max(after-before, 0)
 	cluster, _ := d.View().Cluster()
 	if total, most := after+b.pending, int64(cluster.Spec.Budget()); growth > 0 && total > most {
@@ -87,46 +96,101 @@ func (b *budget) reserve(view func() *state.State, cmd state.Command) (done func
 	}, nil
 }
 
-// need returns the memory in bytes that a State needs once all its services have their tasks and a full history. It
-// takes the sizes of objects from known if they are there, and notes them in seen unless that is nil.
-func need(v *state.State, known, seen map[revision]sizes) int64 {
-	sizeOf := func(id string, m swarmnet.Meta, compute func() sizes) sizes {
-		key := revision{id, m.Updated}
-		s, ok := known[key]
-		if !ok {
-			s = compute()
-		}
-		if seen != nil {
-			seen[key] = s
-		}
-		return s
+// follow brings the ledger to a State, and returns the memory in bytes that it needs.
+func (l *ledger) follow(v *state.State) int64 {
+	refs, ok := l.changes(v)
+	if !ok {
+		cluster, _ := v.Cluster()
+		*l, refs = ledger{nodes: v.NodeCount(), history: cluster.Spec.TaskHistory, costs: map[state.Ref]cost{}}, costly(v)
 	}
-	var bytes, tasks float64 // the product of replicas, history and size may not fit into an integer
-	for n := range v.Nodes() {
-		s := sizeOf(string(n.ID), n.Meta, func() sizes { return sizes{spec: labelsSize(n.Spec.Labels)} })
-		bytes += float64(objectCost + s.spec)
+	for _, r := range refs {
+		c := costOf(v, r)
+		l.sum = l.sum.minus(l.costs[r]).plus(c)
+		if delete(l.costs, r); c != (cost{}) {
+			l.costs[r] = c
+		}
 	}
-	for n := range v.Networks() {
-		s := sizeOf(string(n.ID), n.Meta, func() sizes { return sizes{spec: size(wire.NetworkSpecToProto(n.Spec))} })
-		bytes += float64(objectCost + specCopies*s.spec)
+	l.mark = v.Mark()
+	return need(v, l.sum)
+}
+
+// foresee is like follow, but leaves the ledger as it is.
+func (l *ledger) foresee(v *state.State) int64 {
+	refs, ok := l.changes(v)
+	if !ok {
+		return new(ledger).follow(v)
+	}
+	sum := l.sum
+	for _, r := range refs {
+		sum = sum.minus(l.costs[r]).plus(costOf(v, r))
+	}
+	return need(v, sum)
+}
+
+// changes returns the objects whose costs may be different in a State, or false if any may be.
+func (l *ledger) changes(v *state.State) ([]state.Ref, bool) {
+	if cluster, _ := v.Cluster(); v.NodeCount() != l.nodes || cluster.Spec.TaskHistory != l.history {
+		return nil, false
+	}
+	return v.Since(l.mark)
+}
+
+// need adds the tasks that no slot accounts for: sandboxes, and tasks that are being removed.
+func need(v *state.State, sum cost) int64 {
+	return sum.bytes + max(int64(v.TaskCount())-sum.tasks, 0)*taskCost
+}
+
+// costly returns all objects that have a cost of their own.
+func costly(v *state.State) (refs []state.Ref) {
+	for n := range v.Shared().Nodes() {
+		refs = append(refs, state.Ref{Kind: state.KindNode, ID: string(n.ID)})
+	}
+	for n := range v.Shared().Networks() {
+		refs = append(refs, state.Ref{Kind: state.KindNetwork, ID: string(n.ID)})
 	}
 	for secret := range v.Secrets() {
-		s := sizeOf(string(secret.ID), secret.Meta, func() sizes { return sizes{spec: labelsSize(secret.Labels)} })
-		bytes += float64(objectCost + s.spec + specCopies*int64(secret.Size()))
+		refs = append(refs, state.Ref{Kind: state.KindSecret, ID: string(secret.ID)})
 	}
-	cluster, _ := v.Cluster()
-	for svc := range v.Services() {
-		s := sizeOf(string(svc.ID), svc.Meta, func() sizes { return serviceSizes(svc) })
-		slots, perSlot := float64(slotsOf(v, svc)), 1+float64(cluster.Spec.TaskHistory)
-		if attempts := svc.Spec.Task.Restart.MaxAttempts; attempts > 0 {
-			perSlot = max(perSlot, 2+float64(attempts)) // ended tasks count the attempts
+	for svc := range v.Shared().Services() {
+		refs = append(refs, state.Ref{Kind: state.KindService, ID: string(svc.ID)})
+	}
+	return refs
+}
+
+// costOf returns the cost of an object. It is zero for one that does not exist.
+func costOf(v *state.State, r state.Ref) cost {
+	switch r.Kind {
+	case state.KindNode:
+		if n, ok := v.Node(swarmnet.NodeID(r.ID)); ok {
+			return cost{bytes: objectCost + labelsSize(n.Spec.Labels)}
 		}
-		versions := 2 + min(slots, 1)*perSlot
-		bytes += objectCost + versions*float64(s.spec) + slots*(perSlot*float64(s.perTask)+float64(s.perActive))
-		tasks += slots * perSlot
+	case state.KindNetwork:
+		if n, ok := v.Network(swarmnet.NetworkID(r.ID)); ok {
+			return cost{bytes: objectCost + specCopies*size(wire.NetworkSpecToProto(n.Spec))}
+		}
+	case state.KindSecret:
+		if secret := v.Shared().Secret(swarmnet.SecretID(r.ID)); secret != nil {
+			return cost{bytes: objectCost + labelsSize(secret.Labels) + specCopies*int64(secret.Size())}
+		}
+	case state.KindService:
+		if svc, ok := v.Service(swarmnet.ServiceID(r.ID)); ok {
+			return serviceCost(v, svc)
+		}
 	}
-	others := max(float64(v.TaskCount())-tasks, 0) // sandboxes, and tasks that are being removed
-	return int64(min(bytes+others*taskCost, 1<<60))
+	return cost{}
+}
+
+// serviceCost computes with floats, because the product of replicas, history and size may not fit into an integer.
+func serviceCost(v *state.State, svc swarmnet.Service) cost {
+	cluster, _ := v.Cluster()
+	s := serviceSizes(svc)
+	slots, perSlot := float64(slotsOf(v, svc)), 1+float64(cluster.Spec.TaskHistory)
+	if attempts := svc.Spec.Task.Restart.MaxAttempts; attempts > 0 {
+		perSlot = max(perSlot, 2+float64(attempts)) // ended tasks count the attempts
+	}
+	versions := 2 + min(slots, 1)*perSlot
+	bytes := objectCost + versions*float64(s.spec) + slots*(perSlot*float64(s.perTask)+float64(s.perActive))
+	return cost{int64(min(bytes, mostCost)), int64(min(slots*perSlot, mostCost))}
 }
 
 // slotsOf returns the number of slots that a service may have. Every node may come to meet a global one's constraints.

@@ -98,3 +98,28 @@ func TestBudgetCountsRequestsInFlight(t *testing.T) {
 		t.Errorf("a request that has failed still counts: %v", err)
 	}
 }
+
+func TestLedgerAgreesWithCountingAnew(t *testing.T) {
+	global := serviceOf("global", 0, 0)
+	global.Spec.Mode = swarmnet.Global
+	a, node := serviceOf("a", 5, 0), swarmnet.NodeID(swarmnet.DeriveID("another"))
+	network := swarmnet.Network{ID: swarmnet.NetworkID(a.ID), Spec: swarmnet.NetworkSpec{Name: "n", Driver: "overlay"}}
+	v := stateOf(t)
+	var l ledger
+	l.follow(v)
+	for _, c := range []state.Command{
+		create(a), create(global), update(serviceOf("a", 9, 5000)), history(1), state.CreateNetwork{Network: network},
+		state.CreateNode{Node: swarmnet.Node{ID: node}}, state.RemoveNetwork{ID: network.ID},
+		state.UpdateNode{ID: node, Spec: swarmnet.NodeSpec{Labels: map[string]string{"k": "v"}}},
+		state.RemoveService{ID: a.ID}, state.ForgetService{ID: a.ID},
+	} {
+		var r state.Result
+		if v, r, _ = state.Apply(v, c, state.Meta{}); !r.Changed {
+			t.Fatalf("%T: %v", c, r.Err)
+		}
+		want := new(ledger).follow(v)
+		if foreseen, followed := l.foresee(v), l.follow(v); foreseen != want || followed != want {
+			t.Errorf("after %T: %d bytes were foreseen and %d counted, want %d", c, foreseen, followed, want)
+		}
+	}
+}

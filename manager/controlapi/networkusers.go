@@ -44,7 +44,7 @@ func (s *Server) awaitEndingUsers(ctx context.Context, users func(*state.State) 
 // endingUsers returns the names of the services that are leaving a network. It returns nil if any user stays.
 func endingUsers(v *state.State, n swarmnet.Network) []string {
 	var names []string
-	for s := range v.Services() {
+	for s := range v.Shared().Services() {
 		wants := s.On(n.ID) || n.Spec.Ingress && state.PublishesIngress(s.Spec)
 		if wants && !s.Removing {
 			return nil

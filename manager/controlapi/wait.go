@@ -20,11 +20,10 @@ import (
 
 // serviceToProto returns a function that converts a service and adds its status.
 func serviceToProto(v *state.State) func(swarmnet.Service) *pb.Service {
-	nodes := slices.Collect(v.Nodes())
 	cluster, _ := v.Cluster()
 	return func(s swarmnet.Service) *pb.Service {
 		m := wire.ServiceToProto(s)
-		st := orchestrator.StatusIn(v, s, tasksOf(v, s.ID), nodes)
+		st := orchestrator.StatusIn(v, s)
 		if !st.Converged && v.TaskCount() >= limits.MaxTasks(cluster) {
 			st.Problems = append(st.Problems, swarmnet.ServiceProblem{Reason: fmt.Sprintf(
 				"the cluster has %d tasks, and begins no slot from %d on: scale down or remove services",
@@ -33,15 +32,6 @@ func serviceToProto(v *state.State) func(swarmnet.Service) *pb.Service {
 		m.Status = wire.ServiceStatusToProto(st)
 		return m
 	}
-}
-
-// tasksOf counts the tasks of a service before it copies them, because a growing slice takes five times the memory.
-func tasksOf(v *state.State, id swarmnet.ServiceID) []swarmnet.Task {
-	n := 0
-	for range v.TasksByService(id) {
-		n++
-	}
-	return slices.AppendSeq(make([]swarmnet.Task, 0, n), v.TasksByService(id))
 }
 
 const (

@@ -87,12 +87,12 @@ func (c *convergence) countJob() (done bool) {
 			continue
 		}
 		t := current[len(current)-1]
-		if sl.number == 0 && c.down[t.Node] && !ofRun(&c.Service, t) {
+		if sl.number == 0 && c.down(t.Node) && !ofRun(&c.Service, t) {
 			continue
 		}
 		switch places++; {
 		case !ofRun(&c.Service, t):
-		case t.Status.State == swarmnet.TaskRunning && !c.down[t.Node]:
+		case t.Status.State == swarmnet.TaskRunning && !c.down(t.Node):
 			c.out.Running++
 		case t.Status.State == swarmnet.TaskComplete:
 			c.out.Completed++

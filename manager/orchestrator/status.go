@@ -3,6 +3,7 @@ package orchestrator
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -19,8 +20,7 @@ const noNode = "no connected node may run it: see its constraints and the nodes'
 type convergence struct {
 	swarmnet.Service
 	tasks []*swarmnet.Task
-	names map[swarmnet.NodeID]string
-	down  map[swarmnet.NodeID]bool
+	node  func(swarmnet.NodeID) *swarmnet.Node // nil if it does not exist
 	// encrypted is set if one of the service's networks is.
 	encrypted bool
 	out       swarmnet.ServiceStatus
@@ -29,31 +29,52 @@ type convergence struct {
 // Status returns the progress of a service towards its spec. tasks are its tasks in the order of state.TasksByService,
 // and nodes all nodes of the cluster.
 func Status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) swarmnet.ServiceStatus {
-	return status(s, tasks, nodes, false)
+	byID := make(map[swarmnet.NodeID]*swarmnet.Node, len(nodes))
+	for i := range nodes {
+		byID[nodes[i].ID] = &nodes[i]
+	}
+	c := &convergence{Service: s, tasks: pointers(tasks)}
+	c.node = func(id swarmnet.NodeID) *swarmnet.Node { return byID[id] }
+	return c.status(slices.Values(pointers(nodes)))
 }
 
-// StatusIn is Status for one who knows the service's networks.
-func StatusIn(v *state.State, s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) swarmnet.ServiceStatus {
-	return status(s, tasks, nodes, slices.ContainsFunc(s.Spec.Networks, func(a swarmnet.NetworkAttachment) bool {
+func pointers[T any](list []T) []*T {
+	out := make([]*T, len(list))
+	for i := range list {
+		out[i] = &list[i]
+	}
+	return out
+}
+
+// StatusIn is Status for one who has the state, and so knows the service's networks. It copies no task or node.
+func StatusIn(v *state.State, s swarmnet.Service) swarmnet.ServiceStatus {
+	view := v.Shared()
+	c := &convergence{Service: s, tasks: slices.Collect(view.TasksByService(s.ID)), node: view.Node}
+	c.encrypted = slices.ContainsFunc(s.Spec.Networks, func(a swarmnet.NetworkAttachment) bool {
 		n, _ := v.Network(a.Network)
 		return n.Encrypted
-	}))
+	})
+	return c.status(view.Nodes())
 }
 
-func status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node, encrypted bool) swarmnet.ServiceStatus {
-	c := &convergence{Service: s, names: map[swarmnet.NodeID]string{}, encrypted: encrypted}
-	c.down, c.tasks = map[swarmnet.NodeID]bool{}, make([]*swarmnet.Task, len(tasks))
-	for i := range tasks {
-		c.tasks[i] = &tasks[i]
-	}
-	for _, n := range nodes {
-		c.names[n.ID], c.down[n.ID] = n.Name(), n.Status.State == swarmnet.NodeDown
-	}
+func (c *convergence) status(nodes iter.Seq[*swarmnet.Node]) swarmnet.ServiceStatus {
 	done := c.countTasks()
 	serving := done && c.out.Running > 0 // without a running task, no node has to answer
 	applied := c.countNodes(nodes, serving)
 	c.out.Converged = done && (!serving || applied == c.out.Nodes)
 	return c.out
+}
+
+func (c *convergence) down(id swarmnet.NodeID) bool {
+	n := c.node(id)
+	return n != nil && n.Status.State == swarmnet.NodeDown
+}
+
+func (c *convergence) name(id swarmnet.NodeID) string {
+	if n := c.node(id); n != nil {
+		return n.Name()
+	}
+	return ""
 }
 
 // countTasks reports whether exactly the desired tasks run, all with the current spec.
@@ -64,7 +85,7 @@ func (c *convergence) countTasks() (done bool) {
 	updating := updating(&c.Service)
 	desired := map[swarmnet.NodeID]bool{} // nodes with a task of a global service
 	for _, t := range c.tasks {
-		if t.Desired > swarmnet.DesireRunning || c.down[t.Node] && !t.Standalone() {
+		if t.Desired > swarmnet.DesireRunning || c.down(t.Node) && !t.Standalone() {
 			continue
 		}
 		desired[t.Node] = true
@@ -128,10 +149,10 @@ func (c *convergence) findTaskProblems(updating bool) {
 	drains, delay := map[place]bool{}, cmp.Or(c.Spec.DrainDelay, c.Spec.DefaultDrainDelay())
 	for _, t := range c.tasks { // within a place, the newest is last
 		p := at(t)
-		if c.down[t.Node] && t.Slot == 0 {
+		if c.down(t.Node) && t.Slot == 0 {
 			continue
 		}
-		if c.down[t.Node] && !t.Status.State.Terminal() {
+		if c.down(t.Node) && !t.Status.State.Terminal() {
 			lost[p] = t
 		}
 		if t.Desired == swarmnet.DesireDraining && t.Status.State == swarmnet.TaskRunning {
@@ -153,7 +174,7 @@ func (c *convergence) findTaskProblems(updating bool) {
 	for _, p := range order {
 		t := current[p]
 		if l, ok := lost[p]; ok && (l.ID == t.ID || l.Spec.OnNodeLoss() != swarmnet.NodeLossReplace) {
-			c.taskProblem(l, l.WhyLost(c.names[l.Node]), true)
+			c.taskProblem(l, l.WhyLost(c.name(l.Node)), true)
 			continue
 		}
 		if st := t.Status.State; st == swarmnet.TaskRunning || st == swarmnet.TaskComplete && c.Spec.Mode.IsJob() {
@@ -174,7 +195,7 @@ func (c *convergence) findTaskProblems(updating bool) {
 }
 
 func (c *convergence) taskProblem(t *swarmnet.Task, reason string, failed bool) {
-	c.problem(swarmnet.ServiceProblem{Reason: reason, Failed: failed, Task: t.ID, TaskName: t.Name(), TaskState: t.Status.State, Node: t.Node, NodeName: c.names[t.Node]})
+	c.problem(swarmnet.ServiceProblem{Reason: reason, Failed: failed, Task: t.ID, TaskName: t.Name(), TaskState: t.Status.State, Node: t.Node, NodeName: c.name(t.Node)})
 }
 
 func (c *convergence) problem(p swarmnet.ServiceProblem) {
@@ -185,14 +206,14 @@ func (c *convergence) problem(p swarmnet.ServiceProblem) {
 
 // countNodes counts the connected nodes, and those that answer. It returns how many have applied the service with its
 // current tasks: such a node does not answer if a port is blocked there. If serving is set, it adds the nodes' problems.
-func (c *convergence) countNodes(nodes []swarmnet.Node, serving bool) (applied uint32) {
+func (c *convergence) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (applied uint32) {
 	newest := c.Meta.Updated
 	for _, t := range c.tasks {
 		if !t.Status.State.Terminal() {
 			newest = max(newest, t.Balanced)
 		}
 	}
-	for _, n := range nodes {
+	for n := range nodes {
 		if n.Status.State != swarmnet.NodeReady {
 			continue
 		}
@@ -284,9 +305,8 @@ func (c *convergence) needs(node swarmnet.NodeID, part string) bool {
 
 // Waiting returns a message for each slot of the cluster that waits for its node, up to a limit for each service.
 func Waiting(s *state.State) (messages []string) {
-	nodes := slices.Collect(s.Nodes())
 	for v := range s.Services() {
-		for _, p := range Status(v, slices.Collect(s.TasksByService(v.ID)), nodes).Problems {
+		for _, p := range StatusIn(s, v).Problems {
 			if _, ok := swarmnet.WaitingSlot(p.Reason); ok {
 				messages = append(messages, p.Reason)
 			}

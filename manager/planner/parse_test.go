@@ -184,6 +184,13 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.Task.Restart.Delay = period
 		case "restart-attempts":
 			spec.Task.Restart.MaxAttempts = uint32(number)
+		case "restart-window":
+			spec.Task.Restart.Window = period
+		case "secret":
+			spec.Task.Secrets = nil
+			if s, ok := c.s.SecretByName(swarmnet.KindSecret, vals[0]); ok {
+				spec.Task.Secrets = []swarmnet.SecretRef{{Kind: s.Kind, Name: s.Name, Version: s.Newest().ID, Env: "S"}}
+			}
 		case "parallelism":
 			spec.Update.Parallelism = uint32(number)
 		case "delay":

@@ -32,7 +32,7 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 		return reject(AlreadyExists, "network %s exists already, with id %s: choose another name", n.Spec.Name, swarmnet.ShortID(other)).
 			about(swarmnet.Network{ID: swarmnet.NetworkID(other), Spec: n.Spec}).field("name")
 	}
-	if r := x.checkCase(byNetworkName, "network", n.Spec.Name); r != nil {
+	if r := x.checkCase(byNetworkCase, "network", n.Spec.Name); r != nil {
 		return r
 	}
 	if other, ok := x.s.IngressNetwork(); ok && n.Spec.Ingress {
@@ -72,7 +72,10 @@ func (x *tx) freeVNI(id swarmnet.NetworkID, vni swarmnet.VNI) *Rejection {
 }
 
 func (x *tx) freeSubnet(id swarmnet.NetworkID, p netip.Prefix) *Rejection {
-	for n := range x.s.Networks() {
+	if !x.s.overlapsOthers(id, p) {
+		return nil
+	}
+	for n := range x.s.Networks() { // the rejection names the first by id
 		if n.ID == id {
 			continue
 		}

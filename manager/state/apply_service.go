@@ -39,7 +39,7 @@ func (c CreateService) apply(x *tx) *Rejection {
 		return reject(AlreadyExists, "service %s exists already, with id %s: choose another name", v.Spec.Name, swarmnet.ShortID(other)).
 			about(swarmnet.Service{ID: swarmnet.ServiceID(other), Spec: v.Spec}).field("name")
 	}
-	if r := x.checkCase(byServiceName, "service", v.Spec.Name); r != nil {
+	if r := x.checkCase(byServiceCase, "service", v.Spec.Name); r != nil {
 		return r
 	}
 	put(x, v)

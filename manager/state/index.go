@@ -14,10 +14,13 @@ const (
 	byNodeIndex              // index → node
 	byNodeApplied            // state (ready, disconnected), Node.Applied, node
 	byNetworkName            // name → network
+	byNetworkCase            // name in lower case, name
+	bySubnet                 // subnet, allocated or requested; network
 	byVNI                    // VNI, allocated or requested → network
 	byIngress                // "" → the ingress network
 	byEncrypted              // network, if it is encrypted
 	byServiceName            // name → service, unless it is being removed
+	byServiceCase            // like byNetworkCase
 	byServiceNetwork         // network, service
 	byPolicy                 // network ("" for the ingress network), service with a policy
 	byPort                   // protocol, port, service → mode
@@ -54,6 +57,10 @@ func stateKey(st swarmnet.NodeState) string { return string([]byte{byte(st)}) }
 
 func networkEntries(_ *State, n swarmnet.Network, out emit) {
 	out(byNetworkName, n.Spec.Name, string(n.ID))
+	out(byNetworkCase, caseKey(n.Spec.Name)+n.Spec.Name, "")
+	for _, p := range Prefixes(n) {
+		out(bySubnet, subnetKey(p)+string(n.ID), "")
+	}
 	vni := n.VNI
 	if vni == 0 {
 		vni, _ = n.Spec.WantedVNI()
@@ -82,6 +89,7 @@ func serviceEntries(_ *State, v swarmnet.Service, out emit) {
 		return
 	}
 	out(byServiceName, v.Spec.Name, string(v.ID))
+	out(byServiceCase, caseKey(v.Spec.Name)+v.Spec.Name, "")
 	for _, ports := range [][]swarmnet.PortSpec{v.Spec.Ports, v.Ports} {
 		for _, p := range ports {
 			if p.Published != 0 {

@@ -6,15 +6,17 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
+// caseKey is the same for names that differ only in case. Names are ASCII.
+func caseKey(name string) string { return strings.ToLower(name) + sep }
+
 // checkCase refuses a name if an index has it in another case, because DNS would answer for both (RFC 4343).
 func (x *tx) checkCase(index int, kind, name string) *Rejection {
 	if x.s.Level() < swarmnet.NamesLevel {
 		return nil
 	}
-	for other := range x.s.index[index].prefix("") {
-		if strings.EqualFold(other, name) {
-			return reject(AlreadyExists, "%s %s exists already, and DNS cannot tell %s from it: choose another name", kind, other, name).field("name")
-		}
+	for k := range x.s.index[index].prefix(caseKey(name)) {
+		return reject(AlreadyExists, "%s %s exists already, and DNS cannot tell %s from it: choose another name",
+			kind, lastPart(k), name).field("name")
 	}
 	return nil
 }

@@ -113,6 +113,11 @@ func (r Shared) HasEndpoints(id swarmnet.TaskID) bool {
 // Slot returns the record of a slot by its id.
 func (r Shared) Slot(id string) *swarmnet.Slot { return pointer(&r.s.slots, id) }
 
+// Secret returns a secret, config or login.
+func (r Shared) Secret(id swarmnet.SecretID) *swarmnet.Secret {
+	return pointer(&r.s.secrets, string(id))
+}
+
 // Lost is like State.Lost.
 func (r Shared) Lost(t *swarmnet.Task) bool {
 	return t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && r.s.NodeDown(t.Node)

@@ -1,0 +1,53 @@
+package state
+
+import (
+	"iter"
+	"net/netip"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// subnetKeyLen is the length of a subnetKey in bytes.
+const subnetKeyLen = 1 + 16 + 1
+
+// subnetKey sorts subnets by family, first address and length.
+func subnetKey(p netip.Prefix) string {
+	first := p.Masked().Addr().As16()
+	return string(append(append([]byte{byte(p.Addr().BitLen())}, first[:]...), byte(p.Bits())))
+}
+
+func keySubnet(k string) (netip.Prefix, swarmnet.NetworkID) {
+	first := netip.AddrFrom16([16]byte([]byte(k[1:17])))
+	if k[0] == 32 {
+		first = first.Unmap()
+	}
+	return netip.PrefixFrom(first, int(k[17])), swarmnet.NetworkID(k[subnetKeyLen:])
+}
+
+// Subnets iterates over the Prefixes of all networks in ascending order.
+func (r Shared) Subnets() iter.Seq[netip.Prefix] {
+	return func(yield func(netip.Prefix) bool) {
+		for k := range r.s.index[bySubnet].all() {
+			if p, _ := keySubnet(k); !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// overlapsOthers reports whether a subnet lies within one of another network, or contains one.
+func (s *State) overlapsOthers(id swarmnet.NetworkID, p netip.Prefix) bool {
+	for bits := range p.Bits() {
+		for k := range s.index[bySubnet].prefix(subnetKey(netip.PrefixFrom(p.Addr(), bits))) {
+			if _, other := keySubnet(k); other != id {
+				return true
+			}
+		}
+	}
+	for k := range s.index[bySubnet].from(subnetKey(p)) {
+		if q, other := keySubnet(k); !p.Overlaps(q) || other != id {
+			return p.Overlaps(q)
+		}
+	}
+	return false
+}
