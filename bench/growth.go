@@ -38,7 +38,7 @@ var growthCases = []growthCase{
 
 	{"nodes", "nodes", 5, growingNodes},
 
-	// addresses
+	{"addresses", "crash loops", 1, besideCrashLoops},
 }
 
 // growth measures how costs grow with the cluster. SWARMNET_GROWTH selects cases by name, separated by commas.

@@ -121,7 +121,7 @@ func (p *planner) nodes(w *agenda.Wait) {
 	}
 	slices.SortFunc(todo, func(a, b swarmnet.Node) int { return cmp.Compare(a.Index, b.Index) })
 	for _, n := range todo {
-		if addrs, ok := p.addrs(ingress); ok {
+		if addrs, ok := p.addrs(ingress, nil); ok {
 			p.d.Do(state.AllocateNodeIngress{Node: n.ID, Addrs: addrs})
 		}
 	}
@@ -134,17 +134,24 @@ func (p *planner) awaitsReports(n swarmnet.Network) string {
 	return why
 }
 
-// addrs chooses a free address on each subnet of a network.
-func (p *planner) addrs(n swarmnet.Network) ([]netip.Prefix, bool) {
+// addrs chooses a free address on each subnet of a network, for a task unless that is nil.
+func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task) ([]netip.Prefix, bool) {
 	p.wait.On(agenda.Addresses(n.ID), agenda.Networks, agenda.Nodes)
 	if p.awaitsReports(n) != "" {
 		return nil, false
 	}
 	var out []netip.Prefix
 	for _, sub := range n.Subnets {
-		a, due := p.d.View().FreeAddr(n.ID, sub.Prefix.Addr().Is6(), p.d.Now())
+		var a netip.Addr
+		var due time.Time
+		is6 := sub.Prefix.Addr().Is6()
+		if t != nil {
+			a, due = p.d.View().InheritedAddr(t, n.ID, is6, p.d.Now())
+		}
 		if !a.IsValid() {
-			p.wait.Until(due)
+			a, due = p.d.View().FreeAddr(n.ID, is6, p.d.Now())
+		}
+		if p.wait.Until(due); !a.IsValid() {
 			return nil, false
 		}
 		out = append(out, netip.PrefixFrom(a, sub.Prefix.Bits()))

@@ -52,7 +52,7 @@ func (p *planner) vips(v swarmnet.Service) ([]swarmnet.VIP, bool) {
 			}
 			continue
 		}
-		addrs, ok := p.addrs(n)
+		addrs, ok := p.addrs(n, nil)
 		if !ok {
 			return nil, false
 		}

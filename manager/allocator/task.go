@@ -89,7 +89,7 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 	for i, a := range attached {
 		addrs, ok := held(slot, a.Network)
 		if !ok {
-			addrs, ok = p.addrs(networks[i])
+			addrs, ok = p.addrs(networks[i], &t)
 		}
 		if !ok {
 			return nil, fmt.Sprintf("network %s has no free address: remove tasks or use a larger subnet", networks[i].Spec.Name)

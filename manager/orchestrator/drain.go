@@ -53,6 +53,7 @@ func (s *service) end(t *swarmnet.Task, desired swarmnet.DesiredState) {
 	p, delay := s.planner, s.drainDelay(t)
 	inBalancers := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && p.balanced(t)
 	cmd := state.SetDesired{Task: t.ID, Desired: desired}
+	cmd.SpareRest = t.Status.State == swarmnet.TaskPending && p.d.View().Level() >= swarmnet.SlotLevel
 	switch {
 	case !inBalancers && delay == 0 || t.Desired == swarmnet.DesireReady || t.Desired >= swarmnet.DesireShutdown:
 	case t.Desired < swarmnet.DesireDraining:

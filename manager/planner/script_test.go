@@ -445,7 +445,9 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if has("ready") {
 			status.Message = swarmnet.ReadyMessage
 		}
-		return []state.Command{state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status}}, err
+		report := state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status}
+		report.SlotInherits = c.s.Level() >= swarmnet.SlotLevel
+		return []state.Command{report}, err
 	}
 	if verb == "attach" || verb == "detach" || verb == "drain" {
 		cmd, err := c.attach(verb, name, args)

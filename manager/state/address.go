@@ -26,6 +26,7 @@ const maxFreed = 4096
 type freed struct {
 	due      int64 // Unix time in nanoseconds; the address may not be held again before
 	revision uint64
+	heir     string // who may have it earlier, if anybody: see rest.go
 }
 
 // pool tracks the available addresses of a subnet.
@@ -129,6 +130,9 @@ func (x *tx) remember(key string, f freed) {
 	}
 	x.s.freed.set(key, f)
 	x.s.hash += digestFreed(key, f)
+	if f.heir != "" {
+		x.s.heirs.set(join(f.heir, key), struct{}{})
+	}
 	if !ipam.InRange(sub, a) {
 		return // it rests, but is never given out automatically
 	}
@@ -161,6 +165,7 @@ func (x *tx) forget(key string) {
 		return
 	}
 	x.s.freed.delete(key)
+	x.s.heirs.delete(join(f.heir, key))
 	x.s.hash -= digestFreed(key, f)
 	network, addr := splitHolderKey(key)
 	q := queueKey(network, addr, f.due)
@@ -176,7 +181,7 @@ func (x *tx) forget(key string) {
 }
 
 func digestFreed(key string, f freed) uint64 {
-	return digest("freed", key, be64(uint64(f.due)), be64(f.revision))
+	return digest("freed", key, be64(uint64(f.due)), be64(f.revision)+f.heir)
 }
 
 // FreeAddr returns the next address to give out for an address family of a network. This is the lowest address that was
@@ -209,7 +214,8 @@ func (x *tx) checkAddr(n swarmnet.Network, a netip.Addr, holder string) *Rejecti
 	if r := x.checkUnheld(n, a, holder); r != nil {
 		return r
 	}
-	if f, ok := x.s.freed.get(join(n.ID, addrKey(a))); ok && f.due > unixNano(x.m.At) {
+	f, ok := x.s.freed.get(join(n.ID, addrKey(a)))
+	if inherits := f.heir != "" && f.heir == holder; ok && f.due > unixNano(x.m.At) && !inherits {
 		return reject(FailedPrecondition, "address %s of network %s rests until %s", a, n.Spec.Name, time.Unix(0, f.due).UTC().Format(time.RFC3339))
 	}
 	return nil

@@ -85,7 +85,7 @@ func (c AllocateTask) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "service %s has no addresses and ports yet", v.Spec.Name)
 	}
 	sl, _ := x.s.Slot(t.Service, t.Slot)
-	if r := x.checkEndpoints(t, c.Endpoints, holdSlot+sl.ID); r != nil {
+	if r := x.checkEndpoints(t, c.Endpoints, heirOf(&t)); r != nil {
 		return r
 	}
 	x.freeAddresses(sl, func(swarmnet.NetworkID) bool { return false })
@@ -259,7 +259,11 @@ func (c SetDesired) apply(x *tx) *Rejection {
 	if t.Desired >= swarmnet.DesireShutdown && t.Status.State < swarmnet.TaskAssigned {
 		// No node knows the task, so no node will report its end.
 		t.Status = swarmnet.TaskStatus{State: swarmnet.TaskShutdown, At: x.m.At, Message: "stopped before it had a node"}
-		x.endTask(t)
+		if c.SpareRest {
+			x.endUnplaced(t)
+		} else {
+			x.endTask(t)
+		}
 		return nil
 	}
 	put(x, t)
@@ -289,11 +293,14 @@ func (c UpdateTaskStatus) apply(x *tx) *Rejection {
 	}
 	t.Status = c.Status
 	x.recordHome(t)
-	if t.Status.State.Terminal() {
+	switch st := t.Status.State; {
+	case !st.Terminal():
+		put(x, t)
+	case c.SlotInherits && st != swarmnet.TaskShutdown && t.Desired <= swarmnet.DesireRunning:
+		x.endForSlot(t)
+	default:
 		x.endTask(t)
-		return nil
 	}
-	put(x, t)
 	return nil
 }
 

@@ -170,13 +170,14 @@ func (x *tx) attachAgain(node swarmnet.NodeID, t swarmnet.Task, e swarmnet.Endpo
 	x.report(attached, t.Status)
 }
 
-// restUnheld lets the addresses that nobody holds rest at least until a time. After that they are given out last.
+// restUnheld lets the addresses that nobody holds rest at least until a time, for everybody. After that they are given
+// out last.
 func (x *tx) restUnheld(network swarmnet.NetworkID, addrs []netip.Addr, until time.Time) {
 	for _, a := range addrs {
 		key := join(network, addrKey(a))
-		if f, _ := x.s.freed.get(key); !x.s.index[byHolder].has(key) && f.due < unixNano(until) {
+		if f, _ := x.s.freed.get(key); !x.s.index[byHolder].has(key) && (f.due < unixNano(until) || f.heir != "") {
 			x.forget(key)
-			x.remember(key, freed{due: unixNano(until), revision: x.s.revision})
+			x.remember(key, freed{due: max(f.due, unixNano(until)), revision: x.s.revision})
 		}
 	}
 }

@@ -85,10 +85,19 @@ func (s *State) checkPools() error {
 			return fmt.Errorf("%q is in the order of freed addresses", k)
 		}
 	}
-	for k := range s.freed.all() {
+	heirs := 0
+	for k, f := range s.freed.all() {
+		if f.heir != "" {
+			if heirs++; !s.heirs.has(join(f.heir, k)) {
+				return fmt.Errorf("address %s is not listed for its heir", keyAddr(k[len(k)-16:]))
+			}
+		}
 		if s.index[byHolder].has(k) {
 			return fmt.Errorf("address %s rests and is held", keyAddr(k[len(k)-16:]))
 		}
+	}
+	if heirs != s.heirs.len() {
+		return fmt.Errorf("%d addresses are listed for heirs, %d are wanted", s.heirs.len(), heirs)
 	}
 	if s.entries.len() != s.oldest.len() || s.entries.len() > window {
 		return fmt.Errorf("%d entries, %d in order", s.entries.len(), s.oldest.len())

@@ -236,6 +236,8 @@ type (
 		Task    swarmnet.TaskID
 		Desired swarmnet.DesiredState
 		Note    string // replaces the task's note, unless empty
+		// SpareRest lets the addresses of a task that never had a node be given out at once.
+		SpareRest bool
 	}
 	// UpdateTaskStatus is a status report of a node. The state of a service's task only advances. The command does
 	// nothing if the task does not exist or is on another node, or if the agent has restarted since the report.
@@ -244,6 +246,8 @@ type (
 		Status swarmnet.TaskStatus
 		Node   swarmnet.NodeID
 		Epoch  uint64 // 0 means any
+		// SlotInherits lets the slot of a task that has ended by itself have its addresses again while they rest.
+		SlotInherits bool
 	}
 	// SetTaskMessage records why a task is waiting.
 	SetTaskMessage struct {

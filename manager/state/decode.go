@@ -190,11 +190,12 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 		return AssignTask{swarmnet.TaskID(c.AssignTask.GetTask()), swarmnet.NodeID(c.AssignTask.GetNode())}
 	case *pb.Command_SetDesired:
 		t := got[swarmnet.Task](d)(wire.TaskFromProto(&pb.Task{Desired: c.SetDesired.GetDesired()}))
-		return SetDesired{swarmnet.TaskID(c.SetDesired.GetTask()), t.Desired, c.SetDesired.GetNote()}
+		u := c.SetDesired
+		return SetDesired{swarmnet.TaskID(u.GetTask()), t.Desired, u.GetNote(), u.GetSpareRest()}
 	case *pb.Command_UpdateTaskStatus:
 		u := c.UpdateTaskStatus
 		return UpdateTaskStatus{swarmnet.TaskID(u.GetTask()), got[swarmnet.TaskStatus](d)(wire.TaskStatusFromProto(u.GetStatus())),
-			swarmnet.NodeID(u.GetNode()), u.GetEpoch()}
+			swarmnet.NodeID(u.GetNode()), u.GetEpoch(), u.GetSlotInherits()}
 	case *pb.Command_SetTaskMessage:
 		return SetTaskMessage{swarmnet.TaskID(c.SetTaskMessage.GetTask()), c.SetTaskMessage.GetMessage()}
 	case *pb.Command_AnnounceStop:

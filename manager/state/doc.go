@@ -13,7 +13,7 @@
 // Invariants:
 //   - An address of a network has at most one holder: an endpoint, a service's VIP or a node's ingress address.
 //   - A freed address rests for ClusterSpec.AddressRest before it is given out again, unless a user
-//     requests it.
+//     requests it. rest.go has the cases in which it can reach no stranger.
 //   - Indexes depend only on the objects: a test rebuilds them after random commands.
 //   - At most one task is wanted for each spec version in a slot of a service, or on a node for a global service.
 package state

@@ -215,10 +215,13 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 	case AssignTask:
 		m.Command = &pb.Command_AssignTask{AssignTask: &pb.AssignTask{Task: string(c.Task), Node: string(c.Node)}}
 	case SetDesired:
-		m.Command = &pb.Command_SetDesired{SetDesired: &pb.SetDesired{Task: string(c.Task), Desired: wire.TaskToProto(swarmnet.Task{Desired: c.Desired}).GetDesired(), Note: c.Note}}
+		m.Command = &pb.Command_SetDesired{SetDesired: &pb.SetDesired{
+			Task: string(c.Task), Desired: wire.TaskToProto(swarmnet.Task{Desired: c.Desired}).GetDesired(),
+			Note: c.Note, SpareRest: c.SpareRest}}
 	case UpdateTaskStatus:
 		m.Command = &pb.Command_UpdateTaskStatus{UpdateTaskStatus: &pb.UpdateTaskStatus{
-			Task: string(c.Task), Status: wire.TaskStatusToProto(c.Status), Node: string(c.Node), Epoch: c.Epoch}}
+			Task: string(c.Task), Status: wire.TaskStatusToProto(c.Status), Node: string(c.Node), Epoch: c.Epoch,
+			SlotInherits: c.SlotInherits}}
 	case SetTaskMessage:
 		m.Command = &pb.Command_SetTaskMessage{SetTaskMessage: &pb.SetTaskMessage{Task: string(c.Task), Message: c.Message}}
 	case RemoveTask:

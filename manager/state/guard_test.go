@@ -22,7 +22,7 @@ func refused(t *testing.T, s *State, at time.Time, c Command, code Code, want st
 // TestAddressRests shows that a freed address is only assigned to another object after a delay.
 func TestAddressRests(t *testing.T) {
 	s := populated(t)
-	s = apply(t, s, UpdateTaskStatus{id[swarmnet.TaskID]("task"), swarmnet.TaskStatus{State: swarmnet.TaskFailed}, id[swarmnet.NodeID]("n"), 0})
+	s = apply(t, s, UpdateTaskStatus{id[swarmnet.TaskID]("task"), swarmnet.TaskStatus{State: swarmnet.TaskFailed}, id[swarmnet.NodeID]("n"), 0, true})
 	again := AllocateTask{id[swarmnet.TaskID]("task2"), []swarmnet.Endpoint{newEndpoint("task2", "10.0.1.3/28")}}
 	rest := swarmnet.DefaultClusterSpec().AddressRest
 	refused(t, s, epoch.Add(rest-time.Nanosecond), again, FailedPrecondition, "rests until")

@@ -73,13 +73,21 @@ func policyEntries(v swarmnet.Service, out emit) {
 // policyRest returns the additional rest of a network's freed addresses. A node without a session still allows the
 // address of a task that has ended. No other task may get it before that node is down.
 func (s *State) policyRest(network string) time.Duration {
+	if s.hasPolicy(network) {
+		return s.cluster.v.Spec.DownAfter
+	}
+	return 0
+}
+
+// hasPolicy reports whether a service on a network has a policy.
+func (s *State) hasPolicy(network string) bool {
 	if ingress, _ := s.index[byIngress].get(""); network == ingress {
 		network = ""
 	}
 	for range s.index[byPolicy].prefix(network + sep) {
-		return s.cluster.v.Spec.DownAfter
+		return true
 	}
-	return 0
+	return false
 }
 
 // policyAwaits returns the time until which a node with outdated policies may stay in use, because it is awaited.

@@ -22,7 +22,7 @@ func TestPolicyLengthensTheRest(t *testing.T) {
 	refused(t, s, epoch, UpdateService{ID: v.ID, Spec: v.Spec}, InvalidArgument, "at most 1000")
 	v.Spec.AllowFrom = []string{"api"}
 	s = apply(t, s, UpdateService{ID: v.ID, Spec: v.Spec}, UpdateTaskStatus{
-		id[swarmnet.TaskID]("task"), swarmnet.TaskStatus{State: swarmnet.TaskFailed}, id[swarmnet.NodeID]("n"), 0,
+		id[swarmnet.TaskID]("task"), swarmnet.TaskStatus{State: swarmnet.TaskFailed}, id[swarmnet.NodeID]("n"), 0, true,
 	})
 	s = apply(t, s, AllocateService{v.ID, v.SpecVersion + 1, v.VIPs, v.Ports})
 	again := AllocateTask{id[swarmnet.TaskID]("task2"), []swarmnet.Endpoint{newEndpoint("task2", "10.0.1.3/28")}}

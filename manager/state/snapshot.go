@@ -71,7 +71,7 @@ func (i snapshot) WriteTo(out io.Writer) (int64, error) {
 	for k, f := range s.freed.all() {
 		network, addr := splitHolderKey(k)
 		w.item(&pb.SnapshotItem{Item: &pb.SnapshotItem_Freed{Freed: &pb.FreedAddress{
-			Network: network, Addr: keyAddr(addr).AsSlice(), Due: f.due, Revision: f.revision}}})
+			Network: network, Addr: keyAddr(addr).AsSlice(), Due: f.due, Revision: f.revision, Heir: f.heir}}})
 	}
 	for _, id := range s.oldest.all() {
 		e, _ := s.entries.get(id)
@@ -172,7 +172,8 @@ func (l *loader) item(m *pb.SnapshotItem) error {
 		if !ok {
 			return errors.New("a freed address is not an address")
 		}
-		l.x.remember(join(m.Freed.GetNetwork(), addrKey(a)), freed{due: m.Freed.GetDue(), revision: m.Freed.GetRevision()})
+		f := freed{due: m.Freed.GetDue(), revision: m.Freed.GetRevision(), heir: m.Freed.GetHeir()}
+		l.x.remember(join(m.Freed.GetNetwork(), addrKey(a)), f)
 	case *pb.SnapshotItem_Entry:
 		b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m.Entry.GetResults())
 		if err != nil {

@@ -40,6 +40,7 @@ type State struct {
 	cluster *item[swarmnet.Cluster] // nil before the first command
 	index   [indexes]table[string]
 	queue   table[struct{}] // network, due, address: freed addresses in the order of reuse
+	heirs   table[struct{}] // heir, network, address: freed addresses that have one
 	pools   table[pool]     // network, family
 	usage   table[Usage]    // by node
 
@@ -73,6 +74,7 @@ func (s *State) share() {
 	s.entries.share()
 	s.oldest.share()
 	s.queue.share()
+	s.heirs.share()
 	s.pools.share()
 	s.usage.share()
 	for i := range s.index {

@@ -103,7 +103,7 @@ func TestRefusals(t *testing.T) {
 		{RemoveNetwork{id[swarmnet.NetworkID]("net")}, FailedPrecondition, "in use by service web"},
 		{RemoveNetwork{id[swarmnet.NetworkID]("ingress")}, FailedPrecondition, "in use by service web"},
 		{RemoveTask{id[swarmnet.TaskID]("task")}, FailedPrecondition, "stop it first"},
-		{SetDesired{id[swarmnet.TaskID]("task"), swarmnet.DesireReady, ""}, FailedPrecondition, "already"},
+		{SetDesired{id[swarmnet.TaskID]("task"), swarmnet.DesireReady, "", false}, FailedPrecondition, "already"},
 		{ForgetService{id[swarmnet.ServiceID]("svc")}, FailedPrecondition, "not being removed"},
 		{MarkNodeDown{id[swarmnet.NodeID]("n"), epoch}, FailedPrecondition, "heard of"},
 		{UpdateNode{ID: id[swarmnet.NodeID]("n2"), Spec: swarmnet.NodeSpec{Name: "n1"}}, AlreadyExists, "has the name n1"},
@@ -129,7 +129,7 @@ func TestRefusals(t *testing.T) {
 func TestTaskStatesOnlyRise(t *testing.T) {
 	s := populated(t)
 	report := func(st swarmnet.TaskState, node string, epoch uint64) bool {
-		next, r, _ := Apply(s, UpdateTaskStatus{id[swarmnet.TaskID]("task"), swarmnet.TaskStatus{State: st}, id[swarmnet.NodeID](node), epoch}, Meta{})
+		next, r, _ := Apply(s, UpdateTaskStatus{id[swarmnet.TaskID]("task"), swarmnet.TaskStatus{State: st}, id[swarmnet.NodeID](node), epoch, false}, Meta{})
 		s = next
 		return r.Err == nil && r.Changed
 	}
@@ -207,8 +207,8 @@ func TestOrphanStaysOne(t *testing.T) {
 	s := populated(t)
 	n, task := id[swarmnet.NodeID]("n"), id[swarmnet.TaskID]("task")
 	for _, c := range []Command{
-		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskRunning}, n, 1}, CloseSession{n, 1, n}, MarkNodeDown{n, epoch},
-		OpenSession{Node: n, Manager: n}, UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskFailed}, n, 1},
+		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskRunning}, n, 1, false}, CloseSession{n, 1, n}, MarkNodeDown{n, epoch},
+		OpenSession{Node: n, Manager: n}, UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskFailed}, n, 1, true},
 	} {
 		next, r, _ := Apply(s, c, Meta{At: epoch})
 		if r.Err != nil {

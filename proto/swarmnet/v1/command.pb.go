@@ -2750,7 +2750,9 @@ type SetDesired struct {
 	Task    string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	Desired DesiredState           `protobuf:"varint,2,opt,name=desired,proto3,enum=swarmnet.v1.DesiredState" json:"desired,omitempty"`
 	// New note of the task. Empty: the note does not change.
-	Note          string `protobuf:"bytes,3,opt,name=note,proto3" json:"note,omitempty"`
+	Note string `protobuf:"bytes,3,opt,name=note,proto3" json:"note,omitempty"`
+	// If the task never had a node, its addresses need not rest.
+	SpareRest     bool `protobuf:"varint,4,opt,name=spare_rest,json=spareRest,proto3" json:"spare_rest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2806,12 +2808,21 @@ func (x *SetDesired) GetNote() string {
 	return ""
 }
 
+func (x *SetDesired) GetSpareRest() bool {
+	if x != nil {
+		return x.SpareRest
+	}
+	return false
+}
+
 type UpdateTaskStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
-	Status        *TaskStatus            `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Task   string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	Status *TaskStatus            `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	Node   string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Epoch  uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// If the task has ended by itself, its slot may have its addresses again while they rest.
+	SlotInherits  bool `protobuf:"varint,5,opt,name=slot_inherits,json=slotInherits,proto3" json:"slot_inherits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2872,6 +2883,13 @@ func (x *UpdateTaskStatus) GetEpoch() uint64 {
 		return x.Epoch
 	}
 	return 0
+}
+
+func (x *UpdateTaskStatus) GetSlotInherits() bool {
+	if x != nil {
+		return x.SlotInherits
+	}
+	return false
 }
 
 type SetTaskMessage struct {
@@ -3752,7 +3770,9 @@ type FreedAddress struct {
 	// Time from which on it may be assigned again, as Unix time in nanoseconds.
 	Due int64 `protobuf:"varint,3,opt,name=due,proto3" json:"due,omitempty"`
 	// Revision in which it was released.
-	Revision      uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Slot that may have it before that time. Empty: none.
+	Heir          string `protobuf:"bytes,5,opt,name=heir,proto3" json:"heir,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3813,6 +3833,13 @@ func (x *FreedAddress) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *FreedAddress) GetHeir() string {
+	if x != nil {
+		return x.Heir
+	}
+	return ""
 }
 
 // AppliedEntry is a log entry with its results.
@@ -4123,17 +4150,20 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
 	"AssignTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"i\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"\x92\x01\n" +
 	"\n" +
 	"SetDesired\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x123\n" +
 	"\adesired\x18\x02 \x01(\x0e2\x19.swarmnet.v1.DesiredStateR\adesired\x12\x12\n" +
-	"\x04note\x18\x03 \x01(\tR\x04note\"\x81\x01\n" +
+	"\x04note\x18\x03 \x01(\tR\x04note\x12'\n" +
+	"\n" +
+	"spare_rest\x18\x04 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\tspareRest\"\xb0\x01\n" +
 	"\x10UpdateTaskStatus\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12/\n" +
 	"\x06status\x18\x02 \x01(\v2\x17.swarmnet.v1.TaskStatusR\x06status\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
-	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\">\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12-\n" +
+	"\rslot_inherits\x18\x05 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\fslotInherits\">\n" +
 	"\x0eSetTaskMessage\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"J\n" +
@@ -4198,12 +4228,13 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12 \n" +
 	"\fnext_raft_id\x18\x03 \x01(\x04R\n" +
 	"nextRaftId\x12\x18\n" +
-	"\aentries\x18\x04 \x01(\x04R\aentries\"j\n" +
+	"\aentries\x18\x04 \x01(\x04R\aentries\"\x84\x01\n" +
 	"\fFreedAddress\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\fR\x04addr\x12\x10\n" +
 	"\x03due\x18\x03 \x01(\x03R\x03due\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x04R\brevision\"q\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x18\n" +
+	"\x04heir\x18\x05 \x01(\tB\x04\x90\xb5\x18\x04R\x04heir\"q\n" +
 	"\fAppliedEntry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x125\n" +
