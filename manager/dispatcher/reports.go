@@ -46,7 +46,10 @@ func (r *reports) add(m *pb.TaskStatuses) error {
 			return status.Error(codes.InvalidArgument, "a status report names no task or no state")
 		}
 		st.Message, st.Err = truncate(st.Message), truncate(st.Err)
-		batch = append(batch, state.UpdateTaskStatus{Task: swarmnet.TaskID(u.GetTask()), Status: st, Node: r.node, Epoch: r.epoch})
+		batch = append(batch, state.UpdateTaskStatus{
+			Task: swarmnet.TaskID(u.GetTask()), Status: st, Node: r.node, Epoch: r.epoch,
+			SlotInherits: st.State.Terminal(),
+		})
 	}
 	return r.put(batch, 1)
 }
