@@ -184,13 +184,13 @@ func (b *meshBuilder) result() (ports []Port, tasks []Task) {
 		}
 	}
 	for _, p := range b.ports {
-		usable := p.Backends
-		p.Backends, p.Draining, p.Lost = divide(b.candidates[p],
-			func(to Backend) bool { return slices.Contains(usable, to) },
+		usable := sortedBackends(p.Backends)
+		p.Backends, p.Draining, p.Lost = divide(sortedBackends(b.candidates[p]),
+			func(to Backend) bool {
+				_, found := slices.BinarySearchFunc(usable, to, compareBackends)
+				return found
+			},
 			func(to Backend) bool { return b.tasks[to.Addr].Lost })
-		for _, list := range [][]Backend{p.Backends, p.Draining, p.Lost} {
-			slices.SortFunc(list, func(a, b Backend) int { return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port)) })
-		}
 		ports = append(ports, *p)
 	}
 	slices.SortFunc(ports, comparePorts)
@@ -238,6 +238,9 @@ func owners(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) []changes.Owne
 
 // direct returns the networks of the tasks at these addresses.
 func direct(set swarmnet.AssignmentSet, tasks map[netip.Addr]Task) []Direct {
+	if len(tasks) == 0 {
+		return nil
+	}
 	on := map[swarmnet.TaskID][]swarmnet.VNI{}
 	for _, ep := range set.Endpoints {
 		if n, ok := set.Networks[ep.Network]; ok && n.VNI != 0 {
@@ -269,9 +272,7 @@ func subnets(set swarmnet.AssignmentSet) []Subnet {
 			out = append(out, Subnet{n.VNI, sub.Prefix.Masked(), !n.HasGateway()})
 		}
 	}
-	slices.SortFunc(out, func(a, b Subnet) int {
-		return cmp.Or(cmp.Compare(a.VNI, b.VNI), a.Prefix.Addr().Compare(b.Prefix.Addr()))
-	})
+	slices.SortFunc(out, compareSubnets)
 	return out
 }
 
@@ -299,18 +300,21 @@ func carriedBy(n swarmnet.Network) func(netip.Addr) bool {
 	}
 }
 
-// addBackends adds the addresses of the endpoint for which carried returns true, without duplicates.
+// addBackends adds the addresses of the endpoint for which carried returns true.
 func addBackends(list []Backend, set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint, target uint16, carried func(netip.Addr) bool) []Backend {
 	for _, a := range ep.Addrs {
 		if !carried(a.Addr()) {
 			continue
 		}
-		b := Backend{Addr: a.Addr(), Port: target, Node: set.Nodes[ep.Node].Index}
-		if !slices.Contains(list, b) {
-			list = append(list, b)
-		}
+		list = append(list, Backend{Addr: a.Addr(), Port: target, Node: set.Nodes[ep.Node].Index})
 	}
 	return list
+}
+
+// sortedBackends sorts a list and removes duplicates.
+func sortedBackends(list []Backend) []Backend {
+	slices.SortFunc(list, func(a, b Backend) int { return cmp.Or(compareBackends(a, b), cmp.Compare(a.Node, b.Node)) })
+	return slices.Compact(list)
 }
 
 func peers(set swarmnet.AssignmentSet) []Peer {

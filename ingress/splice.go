@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -10,56 +11,77 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
-// SpliceMesh replaces the part of a mesh that belongs to some services. was is their old part and is the new one. ok
-// is false if the result depends on other services, too. Then the whole mesh must be computed.
+// SpliceMesh replaces the part of a mesh that belongs to some tasks and networks. was is their old part and is the new
+// one. ok is false if the result depends on other services, too. Then the whole mesh must be computed.
 func SpliceMesh(whole, was, is Mesh) (out Mesh, ok bool) {
 	out = whole
-	if was.Node != is.Node || was.VNI != is.VNI || !reflect.DeepEqual(was.Peers, is.Peers) || !slices.Equal(was.Gateways, is.Gateways) || !slices.Equal(was.Subnets, is.Subnets) {
+	if was.Node != is.Node || was.VNI != is.VNI || !samePeers(was.Peers, is.Peers) {
 		return out, false
 	}
-	var ok1, ok2, ok3 bool
-	out.Ports, ok1 = ordered.Splice(whole.Ports, was.Ports, is.Ports, comparePorts, Port.Equal)
-	out.Tasks, ok2 = ordered.Splice(whole.Tasks, was.Tasks, is.Tasks, compareTasks, ordered.Equal)
-	out.Direct, ok3 = ordered.Splice(whole.Direct, was.Direct, is.Direct, Direct.Compare, ordered.Equal)
-	return out, ok1 && ok2 && ok3 && !released(was.Ports, is.Ports)
+	var ok1, ok2, ok3, ok4 bool
+	out.Ports, ok1 = ordered.Patch(whole.Ports, was.Ports, is.Ports, comparePorts, Port.Equal, patchPort)
+	out.Tasks, ok2 = ordered.PatchValues(whole.Tasks, was.Tasks, is.Tasks, compareTasks)
+	out.Direct, ok3 = ordered.PatchValues(whole.Direct, was.Direct, is.Direct, Direct.Compare)
+	out.Subnets, ok4 = ordered.PatchValues(whole.Subnets, was.Subnets, is.Subnets, compareSubnets)
+	out.Gateways, ok = ordered.PatchValues(whole.Gateways, was.Gateways, is.Gateways, netip.Addr.Compare)
+	return out, ok && ok1 && ok2 && ok3 && ok4 && keeps(was.Ports, whole.Ports) && keeps(was.Ports, is.Ports)
 }
 
-// released reports whether a port has become free. Another owner may have been waiting for it.
-func released(was, is []Port) bool {
-	for _, p := range was {
-		i, found := slices.BinarySearchFunc(is, p, comparePorts)
-		if !found || is[i].Service != p.Service || is[i].Task != p.Task {
-			return true
+// patchPort applies the difference between some backends of a port to all of them.
+func patchPort(p, was, is Port) (Port, bool) {
+	var ok1, ok2, ok3 bool
+	p.Backends, ok1 = ordered.PatchValues(p.Backends, was.Backends, is.Backends, compareBackends)
+	p.Draining, ok2 = ordered.PatchValues(p.Draining, was.Draining, is.Draining, compareBackends)
+	p.Lost, ok3 = ordered.PatchValues(p.Lost, was.Lost, is.Lost, compareBackends)
+	return p, ok1 && ok2 && ok3
+}
+
+// patchVIP does the same for a virtual address.
+func patchVIP(v, was, is VIP) (VIP, bool) {
+	var ok1, ok2, ok3 bool
+	v.Backends, ok1 = ordered.PatchValues(v.Backends, was.Backends, is.Backends, netip.Addr.Compare)
+	v.Draining, ok2 = ordered.PatchValues(v.Draining, was.Draining, is.Draining, netip.Addr.Compare)
+	v.Lost, ok3 = ordered.PatchValues(v.Lost, was.Lost, is.Lost, netip.Addr.Compare)
+	return v, ok1 && ok2 && ok3 && v.Service == was.Service && v.Service == is.Service
+}
+
+// keeps reports whether some ports have the same owners in a list. If not, an owner has lost a port to another, or has
+// released one for which another may have been waiting.
+func keeps(ports, list []Port) bool {
+	for _, p := range ports {
+		i, found := slices.BinarySearchFunc(list, p, comparePorts)
+		if !found || list[i].Service != p.Service || list[i].Task != p.Task || list[i].Mode != p.Mode {
+			return false
 		}
 	}
-	return false
+	return true
 }
 
 // SpliceVIPs does the same for the virtual addresses of networks.
 func SpliceVIPs(whole, was, is map[swarmnet.NetworkID]VIPs) (out map[swarmnet.NetworkID]VIPs, ok bool) {
 	out = make(map[swarmnet.NetworkID]VIPs, len(whole))
-	for id, v := range whole {
-		out[id] = v
-	}
-	for id := range was {
-		if out[id], ok = ordered.Splice(whole[id], was[id], is[id], compareVIPs, VIP.Equal); !ok {
-			return nil, false
-		}
-	}
-	for id := range is {
-		if _, done := was[id]; done {
-			continue
-		}
-		if out[id], ok = ordered.Splice(whole[id], nil, is[id], compareVIPs, nil); !ok {
-			return nil, false
-		}
-	}
-	for id, v := range out {
-		if len(v) == 0 {
-			delete(out, id)
+	maps.Copy(out, whole)
+	for _, part := range []map[swarmnet.NetworkID]VIPs{was, is} {
+		for id := range part {
+			if out[id], ok = ordered.Patch(whole[id], was[id], is[id], compareVIPs, VIP.Equal, patchVIP); !ok {
+				return nil, false
+			}
+			if len(out[id]) == 0 {
+				delete(out, id)
+			}
 		}
 	}
 	return out, true
+}
+
+func samePeers(a, b []Peer) bool { return ordered.Same(a, b) || reflect.DeepEqual(a, b) }
+
+func compareBackends(a, b Backend) int {
+	return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port))
+}
+
+func compareSubnets(a, b Subnet) int {
+	return cmp.Or(cmp.Compare(a.VNI, b.VNI), a.Prefix.Addr().Compare(b.Prefix.Addr()))
 }
 
 func comparePorts(a, b Port) int {
@@ -102,9 +124,11 @@ func (m Mesh) Equal(n Mesh) bool {
 	if !ordered.Same(m.Ports, n.Ports) && !slices.EqualFunc(m.Ports, n.Ports, Port.Equal) {
 		return false
 	}
-	if !ordered.EqualLists(m.Tasks, n.Tasks) || !ordered.EqualLists(m.Direct, n.Direct) {
+	if !ordered.EqualLists(m.Tasks, n.Tasks) || !ordered.EqualLists(m.Direct, n.Direct) ||
+		!ordered.EqualLists(m.Subnets, n.Subnets) || !slices.Equal(m.Gateways, n.Gateways) {
 		return false
 	}
-	m.Ports, m.Tasks, m.Direct, n.Ports, n.Tasks, n.Direct = nil, nil, nil, nil, nil, nil
+	m.Ports, m.Tasks, m.Direct, m.Subnets, m.Gateways = nil, nil, nil, nil, nil
+	n.Ports, n.Tasks, n.Direct, n.Subnets, n.Gateways = nil, nil, nil, nil, nil
 	return reflect.DeepEqual(m, n)
 }

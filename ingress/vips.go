@@ -64,6 +64,10 @@ func TaskVIPs(set swarmnet.AssignmentSet, byNetwork map[swarmnet.NetworkID]VIPs)
 	}
 	out, joined := map[swarmnet.TaskID]VIPs{}, map[string]VIPs{}
 	for task, nets := range networks {
+		if len(nets) == 1 {
+			out[task] = byNetwork[nets[0]]
+			continue
+		}
 		slices.Sort(nets)
 		key := fmt.Sprint(nets)
 		if _, ok := joined[key]; !ok {
@@ -75,9 +79,6 @@ func TaskVIPs(set swarmnet.AssignmentSet, byNetwork map[swarmnet.NetworkID]VIPs)
 }
 
 func join(nets []swarmnet.NetworkID, byNetwork map[swarmnet.NetworkID]VIPs) VIPs {
-	if len(nets) == 1 {
-		return byNetwork[nets[0]]
-	}
 	var all VIPs
 	for _, n := range nets {
 		all = append(all, byNetwork[n]...)

@@ -69,7 +69,7 @@ func Compute(set swarmnet.AssignmentSet, underlayMTU, pathMTU int) Desired {
 			d.Networks = append(d.Networks, computeNetwork(set, n, byNetwork[n.ID], mtu))
 		}
 	}
-	slices.SortFunc(d.Networks, func(a, b Network) int { return cmp.Compare(a.VNI, b.VNI) })
+	slices.SortFunc(d.Networks, byVNI)
 	return d
 }
 

@@ -86,11 +86,12 @@ func (d Desired) Objects() []Object {
 		if n.Encrypted {
 			devices.VTEP, devices.Encrypted = d.Tunnel.Addr, true
 		}
+		first := len(out)
 		out = append(out, devices)
 		for _, p := range n.Addrs {
 			out = append(out, Object{Kind: KindAddr, VNI: n.VNI, Prefix: p})
 			route := Object{Kind: KindRoute, VNI: n.VNI, Prefix: p.Masked()}
-			if !p.IsSingleIP() && !slices.Contains(out, route) {
+			if !p.IsSingleIP() && !slices.Contains(out[first:], route) {
 				out = append(out, route)
 			}
 			if n.VNI.Local() {

@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"bytes"
+	"cmp"
 	"reflect"
 	"slices"
 
@@ -9,34 +10,60 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
-// Step removes the endpoints that are equal in both states. The Diff of the remaining objects equals that of the
-// complete states. ok is false if more than endpoints differs: networks, nodes, or addresses of bridges.
+// Step removes the endpoints and the networks that are equal in both states. The Diff of the remaining objects equals
+// that of the complete states. ok is false if nodes differ, the ingress network comes or goes, or a network differs in
+// more than its endpoints.
 func Step(from, to Desired) (was, is Desired, ok bool) {
-	if from.VTEP != to.VTEP || from.Port != to.Port || len(from.Networks) != len(to.Networks) ||
-		!slices.Equal(from.Members, to.Members) || !reflect.DeepEqual(from.Tunnel, to.Tunnel) ||
+	if from.VTEP != to.VTEP || from.Port != to.Port ||
+		!ordered.EqualLists(from.Members, to.Members) || !reflect.DeepEqual(from.Tunnel, to.Tunnel) ||
 		!slices.Equal(from.EncryptedSubnets, to.EncryptedSubnets) {
 		return was, is, false
 	}
 	was, is = from, to
-	was.Networks, is.Networks = slices.Clone(from.Networks), slices.Clone(to.Networks)
-	for i := range to.Networks {
-		a, b := &was.Networks[i], &is.Networks[i]
-		differing := map[swarmnet.MAC]bool{} // while an address moves, it may be in both lists
-		differ(differing, a.Remotes, b.Remotes, remoteMAC, Remote.equal)
-		differ(differing, a.Locals, b.Locals, localMAC, Neighbour.equal)
-		a.Remotes, b.Remotes = only(differing, a.Remotes, remoteMAC), only(differing, b.Remotes, remoteMAC)
-		a.Locals, b.Locals = only(differing, a.Locals, localMAC), only(differing, b.Locals, localMAC)
-		if !sameButEndpoints(*a, *b) || slices.ContainsFunc(a.Remotes, isNode) || slices.ContainsFunc(b.Remotes, isNode) {
+	was.Networks, is.Networks = nil, nil
+	if ordered.Same(from.Networks, to.Networks) {
+		return was, is, true
+	}
+	for a, b := range ordered.Pairs(from.Networks, to.Networks, byVNI) {
+		switch {
+		case a == nil && b.Ingress, b == nil && a.Ingress:
 			return was, is, false
+		case a == nil:
+			is.Networks = append(is.Networks, *b)
+		case b == nil:
+			was.Networks = append(was.Networks, *a)
+		case !ordered.Copies(a, b):
+			x, y, ok := stepNetwork(*a, *b)
+			if !ok {
+				return was, is, false
+			}
+			if hasEndpoints(x) || hasEndpoints(y) {
+				was.Networks, is.Networks = append(was.Networks, x), append(is.Networks, y)
+			}
 		}
 	}
 	return was, is, true
 }
 
+// stepNetwork is Step for one network.
+func stepNetwork(a, b Network) (was, is Network, ok bool) {
+	differing := map[swarmnet.MAC]bool{} // while an address moves, it may be in both lists
+	differ(differing, a.Remotes, b.Remotes, remoteMAC, Remote.equal)
+	differ(differing, a.Locals, b.Locals, localMAC, Neighbour.equal)
+	a.Remotes, b.Remotes = only(differing, a.Remotes, remoteMAC), only(differing, b.Remotes, remoteMAC)
+	a.Locals, b.Locals = only(differing, a.Locals, localMAC), only(differing, b.Locals, localMAC)
+	if !sameButEndpoints(a, b) || slices.ContainsFunc(a.Remotes, isNode) || slices.ContainsFunc(b.Remotes, isNode) {
+		return a, b, false
+	}
+	return a, b, true
+}
+
+func byVNI(a, b Network) int { return cmp.Compare(a.VNI, b.VNI) }
+
 // Equal reports whether two desired states are equal.
 func (d Desired) Equal(e Desired) bool {
 	was, is, ok := Step(d, e)
-	return ok && !HasEndpoints(was, is)
+	return ok && len(was.Networks)+len(is.Networks) == 0
 }
 
 // HasEndpoints reports whether any of the states has a network with an endpoint.
@@ -103,8 +130,11 @@ func differ[T any](differing map[swarmnet.MAC]bool, a, b []T, mac func(T) swarmn
 
 // only returns the entries with one of these MACs.
 func only[T any](macs map[swarmnet.MAC]bool, list []T, mac func(T) swarmnet.MAC) (out []T) {
+	if len(macs) == 0 {
+		return nil
+	}
 	for _, v := range list {
-		if len(macs) > 0 && macs[mac(v)] {
+		if macs[mac(v)] {
 			out = append(out, v)
 		}
 	}
@@ -120,26 +150,34 @@ func countWithMAC[T any](list []T, mac func(T) swarmnet.MAC) int {
 	return n
 }
 
-// Splice replaces the endpoints of was by those of is in a desired state. ok is false if more than endpoints differs,
-// or if an endpoint of was is missing in whole.
+// Splice replaces the endpoints and networks of was by those of is in a desired state. A network that only is has must
+// be complete. ok is false if Step says so, or if whole lacks a part of was.
 func Splice(whole, was, is Desired) (out Desired, ok bool) {
-	was, is, ok = Step(was, is)
-	if !ok || len(whole.Networks) != len(was.Networks) {
+	if was, is, ok = Step(was, is); !ok {
 		return out, false
 	}
-	out = whole
-	out.Networks = slices.Clone(whole.Networks)
-	for i := range out.Networks {
-		n := &out.Networks[i]
-		if !sameButEndpoints(*n, is.Networks[i]) {
+	var drop, add []Network
+	for a, b := range ordered.Pairs(was.Networks, is.Networks, byVNI) {
+		if a == nil {
+			add = append(add, *b)
+			continue
+		}
+		at, found := slices.BinarySearchFunc(whole.Networks, *a, byVNI)
+		if !found {
 			return out, false
 		}
+		if drop = append(drop, *a); b == nil {
+			continue
+		}
+		n := whole.Networks[at]
 		var ok1, ok2 bool
-		n.Remotes, ok1 = ordered.Splice(n.Remotes, was.Networks[i].Remotes, is.Networks[i].Remotes, byMAC(remoteMAC), Remote.equal)
-		n.Locals, ok2 = ordered.Splice(n.Locals, was.Networks[i].Locals, is.Networks[i].Locals, byMAC(localMAC), Neighbour.equal)
-		if !ok1 || !ok2 {
+		n.Remotes, ok1 = ordered.Splice(n.Remotes, a.Remotes, b.Remotes, byMAC(remoteMAC), Remote.equal)
+		n.Locals, ok2 = ordered.Splice(n.Locals, a.Locals, b.Locals, byMAC(localMAC), Neighbour.equal)
+		if add = append(add, n); !ok1 || !ok2 {
 			return out, false
 		}
 	}
-	return out, true
+	out = whole
+	out.Networks, ok = ordered.Splice(whole.Networks, drop, add, byVNI, sameButEndpoints)
+	return out, ok
 }

@@ -106,29 +106,39 @@ func compute(set swarmnet.AssignmentSet, view gossip.View, local Local, vips map
 		Overlay:  overlay.Compute(set, local.UnderlayMTU, local.PathMTU),
 		Mesh:     ingress.ComputeMesh(set, view),
 	}
-	s.Tasks = tasksOf(set, local, s.Overlay, ingress.TaskVIPs(set, vips))
+	s.Tasks = tasksOf(set, administered(set, local), local, s.Overlay, ingress.TaskVIPs(set, vips))
 	addFilters(set, s.Tasks)
 	return s
 }
 
 var netAdmin = swarmnet.CapabilitySet([]string{"CAP_NET_ADMIN"})
 
+func administers(t swarmnet.Task) bool { return t.Spec.Privileges.Capabilities(0)&netAdmin != 0 }
+
+// administered returns the owners of the stacks in which another sandbox has asked for NET_ADMIN.
+func administered(set swarmnet.AssignmentSet, local Local) map[swarmnet.TaskID]bool {
+	out := map[swarmnet.TaskID]bool{}
+	for id, stack := range local.Stacks {
+		if stack.Owner != "" && administers(set.Tasks[id]) {
+			out[stack.Owner] = true
+		}
+	}
+	return out
+}
+
 // tasksOf returns the tasks of the node, with their sandboxes on the networks of the fabric.
-func tasksOf(set swarmnet.AssignmentSet, local Local, fabric overlay.Desired, vips map[swarmnet.TaskID]ingress.VIPs) (out []Task) {
+func tasksOf(
+	set swarmnet.AssignmentSet, administered map[swarmnet.TaskID]bool, local Local, fabric overlay.Desired,
+	vips map[swarmnet.TaskID]ingress.VIPs,
+) (out []Task) {
 	endpoints := map[swarmnet.TaskID][]swarmnet.PeerEndpoint{}
 	for _, ep := range set.Endpoints {
 		if _, here := set.Tasks[ep.Task]; here && ep.Node == set.Self {
 			endpoints[ep.Task] = append(endpoints[ep.Task], ep)
 		}
 	}
-	administered := map[swarmnet.TaskID]bool{} // by the owner of the stack
 	for id, t := range set.Tasks {
-		if t.Spec.Privileges.Capabilities(0)&netAdmin != 0 {
-			administered[cmp.Or(local.Stacks[id].Owner, id)] = true
-		}
-	}
-	for id, t := range set.Tasks {
-		task := Task{Task: t, VIPs: vips[id], Endpoints: ordered(t, endpoints[id]), Stack: local.Stacks[id], Lookup: lookupOrder(set, t), Expected: t.Ports}
+		task := Task{Task: t, VIPs: vips[id], Endpoints: inOrder(t, endpoints[id]), Stack: local.Stacks[id], Lookup: lookupOrder(set, t), Expected: t.Ports}
 		if v, ok := set.Services[t.Member]; ok {
 			task.Expected = append(slices.Clip(task.Expected), v.Ports...)
 		}
@@ -142,7 +152,7 @@ func tasksOf(set swarmnet.AssignmentSet, local Local, fabric overlay.Desired, vi
 			task.Sandbox.Name, task.Ready = string(stack.Owner), stack.OwnerUp
 		default:
 			task.Sandbox, task.Ready = sandboxOf(set, t, task.Endpoints, fabric, stack)
-			task.Sandbox.Administered = administered[id]
+			task.Sandbox.Administered = administered[id] || administers(t)
 		}
 		out = append(out, task)
 	}
@@ -173,9 +183,9 @@ func lookupOrder(set swarmnet.AssignmentSet, t swarmnet.Task) []swarmnet.Network
 	return out
 }
 
-// ordered sorts a task's endpoints by the order of its networks. After them comes the ingress network, and last the
+// inOrder sorts a task's endpoints by the order of its networks. After them comes the ingress network, and last the
 // networks to which only this task is connected.
-func ordered(t swarmnet.Task, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
+func inOrder(t swarmnet.Task, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
 	place := func(ep swarmnet.PeerEndpoint) int {
 		i := slices.IndexFunc(t.Networks, func(n swarmnet.NetworkAttachment) bool { return n.Network == ep.Network })
 		if i < 0 {
@@ -228,8 +238,8 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 			ifc.Parent, ifc.Mode = n.Spec.Options[driver.Parent], n.Spec.Options[driver.MacvlanMode]
 			ifc.MTU, _ = strconv.Atoi(n.Spec.Options[swarmnet.OptionMTU])
 		default:
-			at := slices.IndexFunc(fabric.Networks, func(o overlay.Network) bool { return o.ID == n.ID })
-			if at < 0 {
+			at, found := slices.BinarySearchFunc(fabric.Networks, overlay.Network{VNI: n.VNI}, byVNI)
+			if !found || fabric.Networks[at].ID != n.ID {
 				return sb, false
 			}
 			ifc.MTU, ifc.Isolated = fabric.Networks[at].MTU, fabric.Networks[at].Isolated

@@ -1,23 +1,25 @@
 package records
 
 import (
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
-// Book returns the same as Compute for a sequence of states, but its cost only depends on the changes. Only one
+// Book returns the same as Compute for a sequence of states, but computes only the parts that differ. Only one
 // goroutine may use it. The zero value is ready to use.
 type Book struct {
 	from *changes.Step
 	last *Records // nil: none yet
 }
 
-// mostNewer is the maximum number of changed names that a zone stores beside its shared maps.
-const mostNewer = 2000
+// mostNewer is the number of changed names that even a small zone stores beside its shared maps. Each step copies them.
+const mostNewer = 64
 
 // Compute returns the names on a node's networks.
 func (b *Book) Compute(to *changes.Step) *Records {
@@ -29,28 +31,32 @@ func (b *Book) Compute(to *changes.Step) *Records {
 	return next
 }
 
-// step updates the last records with the services that have changed. It returns false if the changes also affect
-// other services.
+// step updates the last records with the parts that have changed. It returns false if the changes also affect other
+// services.
 func (b *Book) step(to *changes.Step) (*Records, bool) {
 	changed, ok := to.Since(b.from)
 	if !ok || changed.None() {
 		return b.last, ok
 	}
 	was, is := Compute(changed.Was.Set, changed.Was.View), Compute(changed.Is.Set, changed.Is.View)
-	out := &Records{zones: make(map[swarmnet.NetworkID]*zone, len(b.last.zones))}
-	for id, z := range b.last.zones {
-		if out.zones[id], ok = z.replace(was.zones[id], is.zones[id]); !ok {
+	out := &Records{zones: maps.Clone(b.last.zones)}
+	for id := range was.zones {
+		delete(out.zones, id)
+	}
+	for id, z := range is.zones {
+		if was.zones[id] == nil { // the part has all of a new network
+			out.zones[id] = z
+		} else if out.zones[id], ok = b.last.zones[id].replace(was.zones[id], z); !ok {
 			return nil, false
 		}
 	}
 	return out, true
 }
 
-// replace returns the zone with the names of was replaced by those of is. It returns false if other services share
-// the names.
+// replace returns the zone with the difference between was and is. It returns false if other services share the names.
 func (z *zone) replace(was, is *zone) (*zone, bool) {
-	if len(z.newer)+len(z.newerServed)+len(was.names)+len(is.names) > mostNewer {
-		return nil, false
+	if len(z.newer)+len(z.newerServed) > mostNewer+len(z.names)/16 {
+		z = z.whole()
 	}
 	out := &zone{
 		suffix: z.suffix, names: z.names, byAddr: z.byAddr, servers: z.servers,
@@ -59,39 +65,67 @@ func (z *zone) replace(was, is *zone) (*zone, bool) {
 	if out.newer == nil {
 		out.newer, out.newerByAddr, out.newerServed = map[string]*entry{}, map[netip.Addr]string{}, map[string]portServers{}
 	}
-	for key := range was.servers { // if two services serve a port under one name, they also share the name
-		out.newerServed[key] = portServers{gone: true}
-	}
-	for key, by := range is.servers {
-		out.newerServed[key] = portServers{by: by}
-	}
-	for name, e := range was.names {
-		if have := z.find(name); have == nil || have.shared || !have.equal(e) {
-			return nil, false
+	ok := true
+	for name := range keysOfBoth(was.names, is.names) {
+		if a, b := was.names[name], is.names[name]; !a.equal(b) && ok {
+			out.newer[name], ok = z.find(name).patch(a, b)
 		}
-		out.newer[name] = nil
 	}
-	for addr, name := range was.byAddr {
-		if have, _ := z.findAddr(addr); have != name {
-			return nil, false
+	for addr := range keysOfBoth(was.byAddr, is.byAddr) {
+		if a, b := was.byAddr[addr], is.byAddr[addr]; a != b && ok {
+			have, _ := z.findAddr(addr)
+			out.newerByAddr[addr], ok = b, have == a
 		}
-		out.newerByAddr[addr] = ""
 	}
-	for name, e := range is.names {
-		if out.find(name) != nil {
-			return nil, false
+	for key := range keysOfBoth(was.servers, is.servers) {
+		a, had := was.servers[key]
+		if b, has := is.servers[key]; (had != has || !slices.Equal(a, b)) && ok {
+			have, _ := z.findServers(key)
+			by, patched := ordered.PatchValues(have, a, b, compareServers)
+			e := z.find(strings.SplitN(key, ".", 3)[2]) // two services that share a key also share its name
+			out.newerServed[key], ok = portServers{by, !has}, patched && (e == nil && !had || e != nil && !e.shared)
 		}
-		out.newer[name] = e
 	}
-	for addr, name := range is.byAddr {
-		if _, taken := out.findAddr(addr); taken {
-			return nil, false
+	return out, ok
+}
+
+// patch returns the entry with the difference between was and is. Each of them is nil if the name does not exist.
+func (e *entry) patch(was, is *entry) (*entry, bool) {
+	if e == nil || was == nil {
+		return is, e == was
+	}
+	if e.shared {
+		return nil, false
+	}
+	if e.equal(was) {
+		return is, true
+	}
+	if is == nil || is.shared || !is.rotate || was.from != e.from || is.from != e.from {
+		return nil, false
+	}
+	addrs, ok := ordered.PatchValues(e.addrs, was.addrs, is.addrs, netip.Addr.Compare)
+	return &entry{addrs: addrs, rotate: true, from: e.from}, ok
+}
+
+// keysOfBoth yields each key of two maps once.
+func keysOfBoth[K comparable, V any](a, b map[K]V) iter.Seq[K] {
+	return func(yield func(K) bool) {
+		for k := range a {
+			if !yield(k) {
+				return
+			}
 		}
-		out.newerByAddr[addr] = name
+		for k := range b {
+			if _, both := a[k]; !both && !yield(k) {
+				return
+			}
+		}
 	}
-	return out, true
 }
 
 func (e *entry) equal(f *entry) bool {
-	return e.rotate == f.rotate && e.from == f.from && slices.Equal(e.addrs, f.addrs)
+	if e == nil || f == nil {
+		return e == f
+	}
+	return e.rotate == f.rotate && e.shared == f.shared && e.from == f.from && slices.Equal(e.addrs, f.addrs)
 }

@@ -58,6 +58,9 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 		}
 	}
 	r.addHostnames(named)
+	for _, z := range r.zones {
+		z.sort()
+	}
 	return r
 }
 

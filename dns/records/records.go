@@ -134,9 +134,21 @@ func (z *zone) add(from changes.Owner, name string, rotate bool, addrs ...netip.
 	e.shared = e.shared || e.from != from
 	e.rotate = e.rotate || rotate || len(e.addrs) > 0
 	for _, a := range addrs {
-		if a.IsValid() && !slices.Contains(e.addrs, a) {
+		if a.IsValid() {
 			e.addrs = append(e.addrs, a)
 		}
+	}
+}
+
+// sort sorts the addresses and the servers of each name, and removes duplicates.
+func (z *zone) sort() {
+	for _, e := range z.names {
+		slices.SortFunc(e.addrs, netip.Addr.Compare)
+		e.addrs = slices.Compact(e.addrs)
+	}
+	for key, list := range z.servers {
+		slices.SortFunc(list, compareServers)
+		z.servers[key] = slices.Compact(list)
 	}
 }
 

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,10 @@ import (
 type Server struct {
 	Target string // NAME.NETWORK, without a final dot
 	Port   uint16
+}
+
+func compareServers(a, b Server) int {
+	return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Port, b.Port))
 }
 
 // Services resolves _PORT._PROTO.NAME for a sandbox on the given networks. PORT is the name of a published port or
@@ -47,9 +52,7 @@ func (z *zone) addPorts(s swarmnet.Service, name string, targets []string) {
 			key := strings.ToLower("_" + label + "._" + p.Protocol.String() + "." + name)
 			all := z.servers[key]
 			for _, t := range targets {
-				if one := (Server{strings.ToLower(t) + z.suffix, p.Target}); !slices.Contains(all, one) {
-					all = append(all, one)
-				}
+				all = append(all, Server{strings.ToLower(t) + z.suffix, p.Target})
 			}
 			z.servers[key] = all
 		}

@@ -10,7 +10,7 @@ func Splice[T any](whole, was, is []T, compare func(a, b T) int, equal func(a, b
 	if len(was) == 0 && len(is) == 0 {
 		return whole, true
 	}
-	out = make([]T, 0, max(0, len(whole)-len(was)+len(is)))
+	out = slices.Grow(out, max(0, len(whole)-len(was)+len(is)))
 	for len(was) > 0 || len(is) > 0 {
 		// The items before the next one of both lists are copied at once.
 		next := is

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
 // Delta is the difference between two assignment sets of a node.
@@ -69,7 +70,7 @@ func diff[K ~string, V any](from, to map[K]V, equal func(a, b V) bool) (set map[
 		if had {
 			kept++
 		}
-		if !had || !equal(was, v) {
+		if !had || !ordered.Copies(&was, &v) && !equal(was, v) {
 			set[k] = v
 		}
 	}

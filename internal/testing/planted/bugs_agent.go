@@ -39,10 +39,17 @@ func agentBugs() []Bug {
 		Test: Test{"agent/local", "TestStateAfterTheProcessEnded"},
 		Why:  "A restart removes what was made with --rm.",
 	}, {
-		Name: "changes-forget-own-endpoint", File: "internal/changes/log.go",
-		Old:  "	if d.tasks {\n		l.indexHere(is)\n	}\n",
+		Name: "changes-forget-own-endpoint", File: "internal/changes/part.go",
+		Old:  "	s.addOwn(is.Set, own)\n",
+		New:  "	s.addOwn(is.Set, own[:0])\n",
 		Test: Test{"internal/changes", "TestParts"},
-		Why:  "The endpoints of a task that came to the node are left out of what is computed for it.",
+		Why:  "The node's other tasks on a network do not hear of a change there.",
+	}, {
+		Name: "changes-trust-a-doubtful-endpoint", File: "internal/changes/part.go",
+		Old:  "g.contested[p] && beyondDoubt(in, *ep) {",
+		New:  "g.contested[p] && ready(in, *ep) {",
+		Test: Test{"internal/changes", "TestParts"},
+		Why:  "Tasks on dead nodes keep getting connections although another task has become ready.",
 	}, {
 		Name: "changes-skip-a-reading", File: "internal/changes/log.go",
 		Old:  "s.known && last.number+1 == s.number",

@@ -153,15 +153,14 @@ func dataPathBugs() []Bug {
 		Why:  "The balancing of other nodes' tasks is computed here.",
 	}, {
 		Name: "splice-released", File: "ingress/splice.go",
-		Old:  "ok1 && ok2 && ok3 && !released(was.Ports, is.Ports)",
-		New:  "ok1 && ok2 && ok3",
-		Test: Test{"agent/desired", "TestPlannerComputesTheSame"},
+		Old:  " && keeps(was.Ports, is.Ports)",
+		Test: Test{"internal/changes", "TestParts"},
 		Why:  "Who waited for a port that another service had does not get it when that is gone.",
 	}, {
 		Name: "dns-shared-name", File: "dns/records/book.go",
-		Old:  "have == nil || have.shared || !have.equal(e)",
-		New:  "have == nil || !have.equal(e)",
-		Test: Test{"dns/records", "TestBookKnowsTheSame"},
+		Old:  "	if e.shared {\n		return nil, false\n",
+		New:  "	if e.shared {\n		return is, true\n",
+		Test: Test{"internal/changes", "TestParts"},
 		Why:  "An alias that two services share is forgotten with one of them.",
 	}, {
 		Name: "overlay-step-node", File: "overlay/step.go",

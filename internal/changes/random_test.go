@@ -1,0 +1,177 @@
+package changes_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+)
+
+// world has the assignments and the gossip view of node n0.
+type world struct {
+	*rand.Rand
+	set  swarmnet.AssignmentSet
+	view gossip.View
+}
+
+func newWorld(seed uint64, nodes int) *world {
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), set: swarmnet.EmptyAssignmentSet()}
+	w.view.Endpoints, w.view.Nodes = map[swarmnet.EndpointID]gossip.EndpointRow{}, map[swarmnet.NodeID]gossip.Liveness{}
+	w.set.Self = nodeID(0)
+	for i := range nodes {
+		n := swarmnet.Node{ID: nodeID(i), Index: uint16(i + 1), Ingress: []netip.Prefix{address(255, i+1)}}
+		n.Description.VTEP, n.Status.State = address(254, i+1).Addr(), swarmnet.NodeReady
+		w.set.Nodes[n.ID], w.view.Nodes[n.ID] = n, gossip.Alive
+	}
+	ingress := network(255)
+	ingress.Spec.Ingress = true
+	w.set.Networks[ingress.ID] = ingress
+	return w
+}
+
+func nodeID(i int) swarmnet.NodeID       { return swarmnet.NodeID(fmt.Sprint("n", i)) }
+func networkID(i int) swarmnet.NetworkID { return swarmnet.NetworkID(fmt.Sprint("net", i)) }
+func serviceID(i int) swarmnet.ServiceID { return swarmnet.ServiceID(fmt.Sprint("s", i)) }
+
+func address(network, host int) netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(network), byte(host >> 8), byte(host)}), 16)
+}
+
+func network(i int) swarmnet.Network {
+	n := swarmnet.Network{ID: networkID(i), VNI: swarmnet.VNI(5000 + i)}
+	n.Spec.Name, n.Spec.Driver = string(n.ID), swarmnet.DriverOverlay
+	n.Subnets = []swarmnet.Subnet{{Prefix: address(i, 0), Gateway: address(i, 60000).Addr()}}
+	return n
+}
+
+// service returns a service with a port on some networks.
+func service(i int, networks ...int) swarmnet.Service {
+	s := swarmnet.Service{ID: serviceID(i), Ports: []swarmnet.PortSpec{{Published: uint16(8000 + i), Target: 80}}}
+	s.Spec.Name = string(s.ID)
+	for _, n := range networks {
+		s.Spec.Networks = append(s.Spec.Networks, swarmnet.NetworkAttachment{Network: networkID(n)})
+		s.VIPs = append(s.VIPs, swarmnet.VIP{Network: networkID(n), Addr: address(n, 50000+i).Addr()})
+	}
+	return s
+}
+
+// endpoint returns the endpoint of the running task number i on a network.
+func endpoint(i, network int, s swarmnet.ServiceID, node swarmnet.NodeID) swarmnet.PeerEndpoint {
+	name, addr := fmt.Sprint("t", i), address(network, i+1)
+	ep := swarmnet.PeerEndpoint{TaskName: "name-" + name, Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
+	ep.Endpoint = swarmnet.Endpoint{
+		ID: swarmnet.EndpointID(fmt.Sprint(name, ".", network)), Network: networkID(network), Task: swarmnet.TaskID(name),
+		Service: s, Node: node, MAC: swarmnet.MACFor(addr.Addr()), Addrs: []netip.Prefix{addr}, DefaultRoute: true,
+	}
+	return ep
+}
+
+// add adds an endpoint, and its task if that is on this node.
+func (w *world) add(ep swarmnet.PeerEndpoint) {
+	w.set.Endpoints[ep.ID] = ep
+	if ep.Node != w.set.Self {
+		return
+	}
+	t := w.set.Tasks[ep.Task]
+	t.ID, t.Service, t.Node, t.Desired, t.Status.State = ep.Task, ep.Service, ep.Node, ep.Desired, ep.State
+	t.Networks = append(t.Networks, swarmnet.NetworkAttachment{Network: ep.Network})
+	t.Ports = w.set.Services[ep.Service].Ports
+	w.set.Tasks[t.ID] = t
+}
+
+// next returns a copy that may be changed.
+func (w world) next() *world {
+	s, v := &w.set, &w.view
+	s.Nodes, s.Networks, s.Services = maps.Clone(s.Nodes), maps.Clone(s.Networks), maps.Clone(s.Services)
+	s.Endpoints, s.Tasks = maps.Clone(s.Endpoints), maps.Clone(s.Tasks)
+	v.Endpoints, v.Nodes = maps.Clone(v.Endpoints), maps.Clone(v.Nodes)
+	s.Revision++
+	return &w
+}
+
+// Sizes of a random world.
+const someNodes, someNetworks, someServices, someTasks = 4, 3, 3, 18
+
+// usually returns the first value in half of all calls, and otherwise any.
+func usually[T any](w *world, list ...T) T { return list[w.IntN(2)*w.IntN(len(list))] }
+
+// change makes a random change.
+func (w *world) change() {
+	id := nodeID(w.IntN(someNodes))
+	node := w.set.Nodes[id]
+	switch kind := w.IntN(24); kind {
+	case 0:
+		w.changeService(w.IntN(someServices))
+	case 1, 2:
+		w.changeNetwork(w.IntN(someNetworks))
+	case 3:
+		node.Status.State = usually(w, swarmnet.NodeReady, swarmnet.NodeDown, swarmnet.NodeDisconnected)
+	case 4:
+		w.view.Nodes[id] = usually(w, gossip.Alive, gossip.Dead, gossip.CutOff, gossip.Suspect)
+	case 5:
+		w.view.Unreached = map[gossip.Way]bool{{Node: id}: w.IntN(2) == 0}
+	case 6:
+		node.Description.UnderlayMTU, node.Epoch = usually(w, 0, 1400), w.Uint64()
+	case 7, 8, 9:
+		ep := w.set.Endpoints[endpoint(w.IntN(someTasks), w.IntN(someNetworks), "", "").ID]
+		w.view.Endpoints[ep.ID] = gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointState(w.IntN(4))}
+	default:
+		w.changeTask(w.IntN(someTasks))
+	}
+	w.set.Nodes[id] = node
+}
+
+func (w *world) changeNetwork(i int) {
+	n := network(i)
+	if n.Spec.Internal = w.IntN(4) == 0; w.IntN(4) == 0 {
+		n.Spec.Driver, n.VNI = swarmnet.DriverBridge, swarmnet.FirstLocalSwitch+n.VNI
+	}
+	if w.set.Networks[n.ID] = n; w.IntN(3) == 0 {
+		delete(w.set.Networks, n.ID)
+	}
+}
+
+func (w *world) changeService(i int) {
+	s := service(i, w.Perm(someNetworks)[:1+w.IntN(2)]...)
+	s.Spec.EndpointMode = usually(w, swarmnet.EndpointVIP, swarmnet.EndpointDNSRR)
+	s.Spec.Networks[0].Aliases = usually(w, nil, []string{"cache"}, []string{"s0"})
+	s.Spec.AllowFrom = usually(w, nil, []string{"s1"})
+	s.Removing = w.IntN(8) == 0
+	p := &s.Ports[0]
+	p.Published, p.Target = usually(w, p.Published, 8000), usually[uint16](w, 80, 81)
+	p.Mode = usually(w, swarmnet.PublishIngress, swarmnet.PublishHost)
+	if w.set.Services[s.ID] = s; w.IntN(8) == 0 {
+		delete(w.set.Services, s.ID)
+	}
+}
+
+// changeTask replaces a task. Some are sandboxes, which may have joined a service on their first network.
+func (w *world) changeTask(i int) {
+	s, id := serviceID(i%someServices), endpoint(i, 0, "", "").Task
+	sandbox := i < 3
+	delete(w.set.Tasks, id)
+	maps.DeleteFunc(w.set.Endpoints, func(_ swarmnet.EndpointID, ep swarmnet.PeerEndpoint) bool { return ep.Task == id })
+	if sandbox {
+		s = usually(w, "", s)
+	}
+	node, route := nodeID(w.IntN(someNodes)), usually(w, 0, 1)
+	desired := usually(w, swarmnet.DesireRunning, swarmnet.DesireReady, swarmnet.DesireDraining, swarmnet.DesireShutdown)
+	state := usually(w, swarmnet.TaskRunning, swarmnet.TaskStarting, swarmnet.TaskComplete)
+	for k := range usually(w, 1, 0, 2) {
+		ep := endpoint(i, (i+k)%someNetworks, s, node)
+		ep.Desired, ep.State, ep.DefaultRoute = desired, state, k == route
+		ep.Hostname, ep.Aliases = usually(w, "", "host", "HOST"), usually(w, nil, nil, []string{"cache"}, []string{"own"})
+		if ep.TaskName = usually(w, ep.TaskName, ep.TaskName, "twin"); sandbox && k > 0 {
+			ep.Service = ""
+		}
+		w.add(ep)
+	}
+	if t, here := w.set.Tasks[id]; here && sandbox {
+		t.Service, t.Member = "", s
+		t.Ports = []swarmnet.PortSpec{{Published: usually(w, uint16(9000+i), 8000), Target: 80, Mode: swarmnet.PublishHost}}
+		w.set.Tasks[id] = t
+	}
+}
