@@ -31,7 +31,7 @@ func (w *World) look() {
 		w.renewLeases()
 		return
 	}
-	for _, client := range some(w, w.nodes) {
+	for _, client := range some(w, w.watched()) {
 		if d := client.daemon; d != nil && d.have && d.names != nil && w.now-d.since > nameDelay {
 			for _, id := range some(w, sorted(d.planned.Services)) {
 				d.lookAt(d.planned.Services[id])

@@ -21,7 +21,7 @@ func (w *World) stopped(on *node, t desired.Task, addrs []netip.Prefix) {
 	if !ok || truth.Status.State.Terminal() || truth.Note != "" || truth.Desired < swarmnet.DesireShutdown {
 		return // given up, not waited for, or stopped by the node itself
 	}
-	for _, n := range some(w, w.nodes) {
+	for _, n := range w.watched() {
 		is, _ := w.group.truth().Node(n.id)
 		if is.Status.State != swarmnet.NodeReady || is.Status.Since.After(truth.BalancedAt) || !w.reaches(n, on) {
 			continue // the managers could not wait for a node that came back later

@@ -58,7 +58,8 @@ func (l *large) settle(compared []*node) scene {
 			want = len(slices.DeleteFunc(slices.Clone(l.nodes), func(n *node) bool { return !n.on }))
 		}
 		for t := range l.group.truth().TasksByService(v.ID) {
-			if t.Wanted() && t.SpecVersion == v.SpecVersion && t.Status.State == swarmnet.TaskRunning && l.byID[t.Node].on {
+			current := t.Wanted() && t.Spec.ForceUpdate == v.Spec.Task.ForceUpdate
+			if current && t.Status.State == swarmnet.TaskRunning && l.byID[t.Node].on {
 				running++
 			}
 		}
@@ -71,13 +72,8 @@ func (l *large) settle(compared []*node) scene {
 	return s
 }
 
-// sample returns about fifty nodes. Comparing all takes as long as a scene.
-func (l *large) sample() (out []*node) {
-	for i := l.rnd.IntN(len(l.nodes)/50 + 1); i < len(l.nodes); i += len(l.nodes)/50 + 1 {
-		out = append(out, l.nodes[i])
-	}
-	return out
-}
+// sample returns the watched nodes and a few others. Comparing all takes as long as a scene.
+func (l *large) sample() []*node { return slices.Concat(l.watched(), some(l.World, l.nodes)) }
 
 // form lets all nodes come at once.
 func (l *large) form() scene {
@@ -124,10 +120,10 @@ func (l *large) global() scene {
 	return l.settle(l.sample())
 }
 
-// update replaces the tasks of the global service in four waves, and those of ten stacks one at a time.
+// update replaces the tasks of the global service in four waves, and those of some other services one at a time.
 func (l *large) update() scene {
 	names := []string{"global"}
-	for i := range 10 {
+	for i := range 1 + len(l.nodes)/100 {
 		names = append(names, fmt.Sprintf("stack%d_0", i))
 	}
 	for _, name := range names {
@@ -167,10 +163,16 @@ func (l *large) newLeader() scene {
 	return s
 }
 
-// halves cuts the cluster in two for 20 s. The half with two managers replaces all tasks of the other.
+// halves cuts the cluster in two for 20 s. Meanwhile the half with two managers scales some services.
 func (l *large) halves() scene {
 	l.together(l.nodes, func(n *node) { n.side = n.at % 2 })
-	l.run(20 * time.Second)
+	l.run(10 * time.Second)
+	for i := 0; i < len(l.nodes); i += 10 {
+		v, _ := l.group.truth().ServiceByName(fmt.Sprintf("stack%d_0", i))
+		v.Spec.Replicas *= 2
+		l.user(state.UpdateService{ID: v.ID, Spec: v.Spec})
+	}
+	l.run(10 * time.Second)
 	l.together(l.nodes, func(n *node) { n.side = 0 })
 	s := l.settle(l.nodes)
 	l.tasksRunWhereTheyShould()

@@ -210,7 +210,10 @@ func (m *manager) acknowledge(ss *served) {
 // report handles a batch of task statuses. It proposes them until they are committed or the session has ended.
 func (m *manager) report(ss *served, updates []session.Update) {
 	for _, u := range updates {
-		ss.pending = append(ss.pending, state.UpdateTaskStatus{Task: u.Task, Status: u.Status, Node: ss.feed.Node, Epoch: ss.feed.Epoch})
+		ss.pending = append(ss.pending, state.UpdateTaskStatus{
+			Task: u.Task, Status: u.Status, Node: ss.feed.Node, Epoch: ss.feed.Epoch,
+			SlotInherits: u.Status.State.Terminal() && m.view.Level() >= swarmnet.SlotLevel,
+		})
 	}
 	ss.taken++
 	m.commitReports(ss)

@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/changes"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -39,9 +40,17 @@ func (d *daemon) plan() {
 	}
 	d.gossip.configure()
 	last := d.reading
-	d.reading = d.readings.Next(d.set, d.gossip.view())
-	d.want = d.planner.Compute(d.reading, desired.Local{UnderlayMTU: 1500})
-	d.names, d.planned = d.book.Compute(d.reading), d.set
+	if d.watched() {
+		d.reading = d.readings.Next(d.set, d.gossip.view())
+		d.want, d.names = d.planner.Compute(d.reading, local), d.book.Compute(d.reading)
+	} else {
+		d.reading = &changes.Step{Set: d.set, View: d.gossip.view()}
+		if !sameMap(d.set.Tasks, d.planned.Tasks) {
+			d.want = desired.Compute(ownPart(d.set), d.reading.View, local)
+		}
+		d.want.Revision = d.set.Revision
+	}
+	d.planned = d.set
 	d.paused = d.w.now + min(pausePerObject*time.Duration(len(d.set.Nodes)+len(d.set.Endpoints)), mostPause)
 	d.w.figures.planned(d, last)
 	assigned := map[swarmnet.TaskID]bool{}
@@ -58,6 +67,35 @@ func (d *daemon) plan() {
 		d.prune(assigned)
 	}
 	d.apply()
+}
+
+var local = desired.Local{UnderlayMTU: 1500}
+
+// watchedOneIn is the share of a large cluster's nodes that compute their whole state at each change.
+const watchedOneIn = 25
+
+// watched reports whether checks look at the node all the time. Nothing depends on the names and the kernel's tables of
+// the others, so these are only computed when differs asks for them.
+func (n *node) watched() bool { return n.w.figures == nil || n.at%watchedOneIn == managers }
+
+func (w *World) watched() []*node {
+	if w.figures == nil {
+		return w.nodes
+	}
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return !n.watched() })
+}
+
+// ownPart returns what a set says about the node's own tasks.
+func ownPart(set swarmnet.AssignmentSet) swarmnet.AssignmentSet {
+	own := swarmnet.EmptyAssignmentSet()
+	own.Cluster, own.Self, own.Tasks, own.Networks = set.Cluster, set.Self, set.Tasks, set.Networks
+	own.Nodes[set.Self] = set.Nodes[set.Self]
+	for id, e := range set.Endpoints {
+		if e.Node == set.Self {
+			own.Endpoints[id] = e
+		}
+	}
+	return own
 }
 
 // prune removes all tasks that are not assigned.
@@ -107,7 +145,7 @@ func (d *daemon) apply() {
 		d.kernel = k
 		d.acknowledge(want.Revision)
 		for _, t := range want.Tasks {
-			if r := d.runners[t.ID]; r != nil {
+			if r := d.runners[t.ID]; r != nil && !r.steady {
 				r.poke()
 			}
 		}

@@ -68,6 +68,7 @@ type runner struct {
 	reported swarmnet.TaskStatus
 	sandbox  bool // the sandbox is desired
 	poked    bool
+	steady   bool // its task runs as it should, so that a pass over the kernel means nothing to it
 }
 
 func newRunner(d *daemon, id swarmnet.TaskID) *runner {
@@ -97,6 +98,7 @@ func (r *runner) step() {
 	in.InBalancers = stops && r.d.kernel.revision < r.told
 	_, in.Network = r.d.kernel.sandbox[r.id]
 	out := task.Decide(in)
+	r.steady = !stops && in.Network && out.Sandbox && out.Status.State == swarmnet.TaskRunning
 	r.report(out.Status)
 	if r.sandbox != out.Sandbox {
 		r.sandbox = out.Sandbox
@@ -134,10 +136,11 @@ func (r *runner) mustWait() bool {
 // update sets the desired state of the task.
 func (r *runner) update(t desired.Task, revision uint64) {
 	if !r.have || r.want.Desired != t.Desired || r.want.Status.State != t.Status.State {
-		r.told = revision
+		r.told, r.steady = revision, false
 	}
-	r.want, r.have = t, true
-	r.poke()
+	if r.want, r.have = t, true; !r.steady {
+		r.poke()
+	}
 }
 
 // report sends the task's status to the managers unless they know it already.

@@ -25,7 +25,12 @@ func (n *node) follows(s *state.State) (kernel, *records.Records) {
 			view.Nodes[o.id] = gossip.Alive
 		}
 	}
-	want := desired.Compute(set, view, desired.Local{UnderlayMTU: 1500})
+	return computed(set, view)
+}
+
+// computed returns what follows from a set and a view.
+func computed(set swarmnet.AssignmentSet, view gossip.View) (kernel, *records.Records) {
+	want := desired.Compute(set, view, local)
 	k := kernel{overlay: want.Overlay, mesh: want.Mesh, sandbox: map[swarmnet.TaskID]desired.Sandbox{}, vips: map[swarmnet.TaskID]ingress.VIPs{}}
 	for _, t := range want.Tasks {
 		if t.Ready && !t.Status.State.Terminal() {
@@ -38,19 +43,23 @@ func (n *node) follows(s *state.State) (kernel, *records.Records) {
 // differs describes the first difference between a node's applied state and a state of the managers. It returns "" if
 // there is none.
 func (n *node) differs(s *state.State) string {
-	if n.daemon == nil || n.daemon.names == nil {
+	if n.daemon == nil || n.daemon.reading == nil {
 		return "its daemon does not run"
 	}
 	want, names := n.follows(s)
+	has, hasNames := n.kernel, n.daemon.names
+	if !n.watched() {
+		has, hasNames = computed(n.daemon.reading.Set, n.daemon.reading.View)
+	}
 	for _, part := range []struct {
 		what      string
 		got, want any
 	}{
-		{"FDB and neighbours", n.kernel.overlay, want.overlay},
-		{"published ports", n.kernel.mesh, want.mesh},
-		{"sandboxes", n.kernel.sandbox, want.sandbox},
-		{"virtual addresses", n.kernel.vips, want.vips},
-		{"names", n.daemon.names.String(), names.String()},
+		{"FDB and neighbours", has.overlay, want.overlay},
+		{"published ports", has.mesh, want.mesh},
+		{"sandboxes", has.sandbox, want.sandbox},
+		{"virtual addresses", has.vips, want.vips},
+		{"names", hasNames.String(), names.String()},
 	} {
 		if !reflect.DeepEqual(part.got, part.want) {
 			return part.what + " are " + difference(fmt.Sprintf("%+v", part.got), fmt.Sprintf("%+v", part.want))
