@@ -26,12 +26,15 @@ type Message struct {
 	Root uint64
 	// Buckets is the sender's digest. The receiver replies with its heads in the buckets that differ.
 	Buckets []uint64
+	// Ping asks for a message with Pong. Both belong to the membership, so a Speaker ignores them.
+	Ping, Pong bool
 }
 
 // Encode returns the encoded message.
 func (m Message) Encode() ([]byte, error) {
 	p := &swarmnetv1.GossipMessage{
 		From: string(m.From), Heads: headsToProto(m.Heads), Complete: m.Complete, Pulls: headsToProto(m.Pulls), Root: m.Root, Buckets: m.Buckets,
+		Ping: m.Ping, Pong: m.Pong,
 	}
 	for _, b := range m.Batches {
 		p.Batches = append(p.Batches, &swarmnetv1.GossipSigned{Batch: b.Payload, Signature: b.Signature})
@@ -49,6 +52,7 @@ func DecodeMessage(raw []byte) (Message, error) {
 	m := Message{
 		From: swarmnet.NodeID(p.GetFrom()), Heads: headsFromProto(p.GetHeads()), Complete: p.GetComplete(),
 		Pulls: headsFromProto(p.GetPulls()), Root: p.GetRoot(), Buckets: p.GetBuckets(),
+		Ping: p.GetPing(), Pong: p.GetPong(),
 	}
 	if n := len(m.Buckets); n != 0 && n != buckets {
 		return Message{}, fmt.Errorf("gossip message from %.64q: %d digest buckets instead of %d", m.From, n, buckets)

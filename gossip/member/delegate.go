@@ -82,6 +82,10 @@ func (d *delegate) NotifyMsg(raw []byte) {
 		d.m.log.Debug("gossip message dropped", "err", err)
 		return
 	}
+	if msg.Ping || msg.Pong {
+		d.m.takePing(msg)
+		return
+	}
 	select {
 	case d.m.inbox <- msg:
 	default:
@@ -117,29 +121,38 @@ func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.m.noteMember(n, true) }
 func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.m.noteMember(n, true) }
 func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.m.noteMember(n, false) }
 
-func (m *Member) noteMember(n *memberlist.Node, alive bool) {
+func (m *Member) noteMember(n *memberlist.Node, member bool) {
 	id := swarmnet.NodeID(n.Name)
 	if id == m.cfg.NodeID {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	was := m.seen[id]
-	m.seen[id] = &node{alive: alive, addr: *n}
-	if m.speaker == nil {
+	m.seen[id] = &node{member: member, alive: m.alive(id), addr: *n}
+	if _, listed := m.peers[id]; listed && !member {
+		m.noteAbsent(id)
 		return
 	}
+	delete(m.absent, id)
+	m.setAlive(id, member)
+}
+
+// setAlive changes the liveness of a node that has been seen. The caller holds mu.
+func (m *Member) setAlive(id swarmnet.NodeID, alive bool) {
+	n := m.seen[id]
+	if n.alive == alive {
+		return
+	}
+	n.alive = alive
 	_, listed := m.peers[id]
 	m.speaker.SetPeer(id, alive && listed)
-	switch {
-	case alive && (was == nil || !was.alive):
-		m.log.Info("gossip member joined", "peer", id, "addr", nodeAddr(n))
+	if alive {
+		m.log.Info("gossip member joined", "peer", id, "addr", nodeAddr(&n.addr))
 		m.greet(id)
-		signal(m.contact)
-	case !alive && was != nil && was.alive:
-		m.log.Info("gossip member lost", "peer", id, "addr", nodeAddr(n))
-		signal(m.contact)
+	} else {
+		m.log.Info("gossip member lost", "peer", id, "addr", nodeAddr(&n.addr))
 	}
+	signal(m.contact)
 	m.invalidateNodes()
 }
 

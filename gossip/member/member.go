@@ -51,11 +51,13 @@ type Member struct {
 	changed     chan struct{}
 	contact     chan struct{} // signals that there may be new peers to contact
 	ticksNeeded chan struct{} // signals that the speaker needs ticks again
+	pingsNeeded chan struct{} // signals that there are absent peers
 	inbox       chan gossip.Message
 	unreadable  chan netip.Addr // senders of messages that no key decrypts
 	reliable
 	keyring  *memberlist.Keyring
 	listenOn func(*memberlist.Config) (memberlist.Transport, error) // replaced in tests by an in-memory network
+	verify   gossip.Verifier                                        // nil, except in tests of many members
 	streams  *streamSorter                                          // set by Run
 
 	mu            sync.Mutex
@@ -68,14 +70,17 @@ type Member struct {
 	peers         map[swarmnet.NodeID]PeerInfo
 	listedSince   map[swarmnet.NodeID]time.Time // time at which a node was first listed
 	seen          map[swarmnet.NodeID]*node
+	absent        map[swarmnet.NodeID]*absence
+	left          bool
 	nodes         map[swarmnet.NodeID]gossip.Liveness // nil if it must be computed again
 	viewGen       uint64
 }
 
 // node has the last state of a member from memberlist.
 type node struct {
-	alive bool
-	addr  memberlist.Node // a copy of name, address and protocol versions
+	member bool            // for memberlist
+	alive  bool            // for the view; see absent.go
+	addr   memberlist.Node // a copy of name, address and protocol versions
 }
 
 // New returns a member. It does nothing before Run, and Run waits until Configure has been called with a key.
@@ -102,6 +107,8 @@ func New(cfg Config) (*Member, error) {
 		changed:     make(chan struct{}, 1),
 		contact:     make(chan struct{}, 1),
 		ticksNeeded: make(chan struct{}, 1),
+		pingsNeeded: make(chan struct{}, 1),
+		absent:      map[swarmnet.NodeID]*absence{},
 		inbox:       make(chan gossip.Message, 1024),
 		unreadable:  make(chan netip.Addr, 16),
 		reliable:    make(reliable, 256),
@@ -135,6 +142,7 @@ func (m *Member) Run(ctx context.Context) error {
 	group.Go(func() error { return m.receive(gctx) })
 	group.Go(func() error { return m.tick(gctx) })
 	group.Go(func() error { return m.rejoin(gctx, list) })
+	group.Go(func() error { return m.pingAbsent(gctx) })
 	group.Go(func() error { return m.fetchKeys(gctx) })
 	group.Go(func() error { return m.streams.run(gctx, m.serveKeys) })
 	for range senders {
@@ -156,6 +164,7 @@ func (m *Member) Run(ctx context.Context) error {
 func (m *Member) Leave(timeout time.Duration) error {
 	m.mu.Lock()
 	list := m.list
+	m.left = list != nil
 	m.mu.Unlock()
 	if list == nil {
 		return nil
@@ -271,7 +280,8 @@ func signal(ch chan struct{}) {
 	}
 }
 
-func newSpeaker(cfg Config, cluster swarmnet.ClusterID) *gossip.Speaker {
-	t := gossip.NewTable(gossip.Options{Cluster: cluster, Self: cfg.NodeID, Sign: gossip.SignEd25519(cfg.Key)})
+func (m *Member) newSpeaker(cluster swarmnet.ClusterID) *gossip.Speaker {
+	sign := gossip.SignEd25519(m.cfg.Key)
+	t := gossip.NewTable(gossip.Options{Cluster: cluster, Self: m.cfg.NodeID, Sign: sign, Verify: m.verify})
 	return gossip.NewSpeaker(t, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 }

@@ -52,6 +52,8 @@ type world struct {
 	nodes []*running
 	log   *testLog
 	net   *network // nil: members use sockets on loopback addresses
+	// prepare, if set, changes a member before it runs.
+	prepare func(i int, m *Member)
 }
 
 type running struct {
@@ -68,7 +70,7 @@ func virtually(t *testing.T, n int, test func(t *testing.T, w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // until memberlist's last probes have ended
-		test(t, newWorld(t, n, &network{ports: map[string]*port{}}))
+		test(t, newWorld(t, n, &network{ports: map[string]*port{}, redial: 5 * time.Millisecond}))
 	})
 }
 
@@ -82,11 +84,15 @@ func newWorld(t *testing.T, n int, net *network) *world {
 			t.Fatal(err)
 		}
 		w.keys = append(w.keys, key)
-		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), 7946)
+		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, byte(2 + i/250), byte(1 + i%250)}), 7946)
 		if net == nil {
 			addr = freePort(t, fmt.Sprintf("127.0.0.%d", i+1))
 		}
-		w.infos = append(w.infos, PeerInfo{NodeID: swarmnet.NodeID(fmt.Sprintf("node%d", i)), GossipAddr: addr, PubKey: pub})
+		id := fmt.Sprintf("node%d", i)
+		if n > 10 { // as long as real ones, since their traffic is measured
+			id = fmt.Sprintf("node%021d", i)
+		}
+		w.infos = append(w.infos, PeerInfo{NodeID: swarmnet.NodeID(id), GossipAddr: addr, PubKey: pub})
 	}
 	t.Cleanup(func() {
 		for i := range w.nodes {
@@ -129,6 +135,9 @@ func (w *world) boot(i int) *running {
 	}
 	if w.net != nil {
 		m.listenOn = w.net.listen
+	}
+	if w.prepare != nil {
+		w.prepare(i, m)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	r := &running{Member: m, stop: stop, done: make(chan error, 1)}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -16,6 +17,23 @@ type network struct {
 	ports map[string]*port // by address
 	// lost reports whether packets between two addresses are dropped. There are no errors, and connections hang.
 	lost func(from, to string) bool
+	// redial is the pause between the attempts of a connection that hangs.
+	redial time.Duration
+	sent   atomic.Int64 // octets, with an estimate of the headers
+}
+
+// Octets of Ethernet, IP and UDP headers, and of a TCP connection's packets without data, at each end.
+const packetHeaders, streamHeaders = 42, 5 * 66
+
+// counted is a stream whose octets are counted.
+type counted struct {
+	net.Conn
+	sent *atomic.Int64
+}
+
+func (c counted) Write(b []byte) (int, error) {
+	c.sent.Add(int64(len(b) * 11 / 10)) // with headers and acknowledgements
+	return c.Conn.Write(b)
 }
 
 // port is the transport of one member.
@@ -60,6 +78,7 @@ func (p *port) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 }
 
 func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
+	p.sent.Add(int64(len(b) + packetHeaders))
 	if other, _ := p.to(addr); other != nil {
 		select {
 		case other.packets <- &memberlist.Packet{Buf: append([]byte(nil), b...), From: net.UDPAddrFromAddrPort(netip.MustParseAddrPort(p.addr)), Timestamp: time.Now()}:
@@ -76,8 +95,9 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 		if other != nil {
 			here, there := net.Pipe()
 			select {
-			case other.streams <- accepted{there, p.addr}:
-				return here, nil
+			case other.streams <- accepted{counted{there, &p.sent}, p.addr}:
+				p.sent.Add(2 * streamHeaders)
+				return counted{here, &p.sent}, nil
 			case <-other.ended:
 				return nil, errors.New("connection refused")
 			case <-limit:
@@ -90,7 +110,7 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 		select {
 		case <-limit:
 			return nil, errors.New("timed out")
-		case <-time.After(5 * time.Millisecond):
+		case <-time.After(p.redial):
 		}
 	}
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +16,8 @@ const (
 	contactsAtOnce  = 3
 	contactMinDelay = 250 * time.Millisecond
 	contactMaxDelay = 2 * time.Second
+	// contactsEach is about the number of nodes in a large cluster that contact one absent peer in a round.
+	contactsEach = 8
 )
 
 // attempt has the time of the next contact with a peer.
@@ -38,6 +41,11 @@ func (m *Member) rejoin(ctx context.Context, list *memberlist.Memberlist) error 
 		case <-timer.C:
 		}
 		m.contactSome(ctx, list, attempts)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(m.contactPause()):
+		}
 		if wait, some := m.untilContact(attempts, time.Now()); some {
 			timer.Reset(wait + rand.N(contactMinDelay))
 		} else {
@@ -46,23 +54,29 @@ func (m *Member) rejoin(ctx context.Context, list *memberlist.Memberlist) error 
 	}
 }
 
+// contactPause returns the least time between two rounds. A contact exchanges the lists of all members, so it is
+// costly in a large cluster.
+func (m *Member) contactPause() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.large() {
+		return 0
+	}
+	return contactMinDelay + rand.N(2*contactMinDelay)
+}
+
 // untilContact returns the time until the next contact. some is false if all peers are members. Then rejoin waits for
 // the channel contact.
 func (m *Member) untilContact(attempts map[swarmnet.NodeID]attempt, now time.Time) (wait time.Duration, some bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	wait = contactMaxDelay
-	for id, p := range m.peers {
-		if m.notMember(id, p) {
+	for id := range m.absent {
+		if m.peers[id].GossipAddr.IsValid() {
 			wait, some = min(wait, attempts[id].next.Sub(now)), true
 		}
 	}
 	return max(wait, contactMinDelay), some
-}
-
-// notMember reports whether a peer has an address but is not a member. The caller holds mu.
-func (m *Member) notMember(id swarmnet.NodeID, p PeerInfo) bool {
-	return p.GossipAddr.IsValid() && !m.alive(id)
 }
 
 func (m *Member) contactSome(ctx context.Context, list *memberlist.Memberlist, attempts map[swarmnet.NodeID]attempt) {
@@ -85,18 +99,30 @@ func (m *Member) peersToContact(attempts map[swarmnet.NodeID]attempt, now time.T
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id := range attempts {
-		if _, ok := m.peers[id]; !ok || m.alive(id) {
+		if m.absent[id] == nil {
 			delete(attempts, id)
 		}
 	}
 	var due []PeerInfo
-	for id, p := range m.peers {
-		if m.notMember(id, p) && !attempts[id].next.After(now) {
+	for id := range m.absent {
+		if p := m.peers[id]; p.GossipAddr.IsValid() && !attempts[id].next.After(now) {
 			due = append(due, p)
 		}
 	}
 	rand.Shuffle(len(due), func(i, j int) { due[i], due[j] = due[j], due[i] })
-	due = due[:min(len(due), contactsAtOnce)]
+	most := contactsAtOnce
+	if m.large() {
+		if rand.N(len(m.peers)) >= contactsEach*len(due) { // otherwise all nodes would come to one that returns
+			return nil
+		}
+		if i := slices.IndexFunc(due, func(p PeerInfo) bool { return m.alive(p.NodeID) }); i >= 0 {
+			due = due[i:] // it answers pings, so the contact will not hang
+		}
+		if len(m.absent) < len(m.peers) { // a node without any member tries several
+			most = 1
+		}
+	}
+	due = due[:min(len(due), most)]
 	for _, p := range due {
 		d := min(max(2*attempts[p.NodeID].delay, contactMinDelay), contactMaxDelay)
 		attempts[p.NodeID] = attempt{next: now.Add(d), delay: d}

@@ -59,7 +59,7 @@ func (m *Member) Configure(s Settings) error {
 	first := m.speaker == nil
 	m.set = s
 	if first {
-		m.speaker = newSpeaker(m.cfg, s.ClusterID)
+		m.speaker = m.newSpeaker(s.ClusterID)
 		for k, v := range m.earlyRows {
 			if err := m.speaker.Put(k, v); err != nil {
 				m.log.Error("gossip cannot publish a row", "err", err)
@@ -112,12 +112,16 @@ func (m *Member) setPeers(peers []PeerInfo) {
 			if _, known := old[p.NodeID]; !known {
 				m.listedSince[p.NodeID], added = time.Now(), true
 				m.speaker.SetPeer(p.NodeID, m.alive(p.NodeID))
+				if n := m.seen[p.NodeID]; n == nil || !n.member {
+					m.noteAbsent(p.NodeID)
+				}
 			}
 		}
 	}
 	for id := range old {
 		if _, stays := m.peers[id]; !stays {
 			delete(m.listedSince, id)
+			delete(m.absent, id)
 			m.speaker.SetPeer(id, false)
 		}
 	}

@@ -570,7 +570,10 @@ type GossipMessage struct {
 	// Hash of the sender's digest. If the receiver's differs, it replies with its buckets.
 	Root uint64 `protobuf:"fixed64,6,opt,name=root,proto3" json:"root,omitempty"`
 	// Digest of the sender, by bucket. The receiver replies with its heads in the buckets that differ.
-	Buckets       []uint64 `protobuf:"fixed64,7,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
+	Buckets []uint64 `protobuf:"fixed64,7,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
+	// Asks for a message with pong, which shows that the receiver is alive. Both have no other field than from.
+	Ping          bool `protobuf:"varint,8,opt,name=ping,proto3" json:"ping,omitempty"`
+	Pong          bool `protobuf:"varint,9,opt,name=pong,proto3" json:"pong,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,6 +657,20 @@ func (x *GossipMessage) GetBuckets() []uint64 {
 	return nil
 }
 
+func (x *GossipMessage) GetPing() bool {
+	if x != nil {
+		return x.Ping
+	}
+	return false
+}
+
+func (x *GossipMessage) GetPong() bool {
+	if x != nil {
+		return x.Pong
+	}
+	return false
+}
+
 var File_swarmnet_v1_gossip_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_gossip_proto_rawDesc = "" +
@@ -685,7 +702,7 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"GossipHead\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x124\n" +
 	"\aversion\x18\x02 \x01(\v2\x1a.swarmnet.v1.GossipVersionR\aversion\x12\x1a\n" +
-	"\bsequence\x18\x03 \x01(\x04R\bsequence\"\x80\x02\n" +
+	"\bsequence\x18\x03 \x01(\x04R\bsequence\"\xa8\x02\n" +
 	"\rGossipMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x123\n" +
 	"\abatches\x18\x02 \x03(\v2\x19.swarmnet.v1.GossipSignedR\abatches\x12-\n" +
@@ -693,7 +710,9 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\bcomplete\x18\x04 \x01(\x06R\bcomplete\x12-\n" +
 	"\x05pulls\x18\x05 \x03(\v2\x17.swarmnet.v1.GossipHeadR\x05pulls\x12\x12\n" +
 	"\x04root\x18\x06 \x01(\x06R\x04root\x12\x18\n" +
-	"\abuckets\x18\a \x03(\x06R\abuckets*u\n" +
+	"\abuckets\x18\a \x03(\x06R\abuckets\x12\x12\n" +
+	"\x04ping\x18\b \x01(\bR\x04ping\x12\x12\n" +
+	"\x04pong\x18\t \x01(\bR\x04pong*u\n" +
 	"\vGossipTable\x12\x1c\n" +
 	"\x18GOSSIP_TABLE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15GOSSIP_TABLE_ENDPOINT\x10\x01\x12\x15\n" +

@@ -1,0 +1,122 @@
+package member
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+)
+
+// Nodes that return from a partition bring the news that healthy nodes are dead. Those refute it, but memberlist
+// spreads only some hundred news a second. So in a large cluster, a peer that is no member for memberlist is alive as
+// long as it answers our own pings. Older versions do not answer, so memberlist alone decides about them.
+
+const (
+	// smallCluster is the most peers with which memberlist alone decides.
+	smallCluster = 16
+	// pingTick is the pause between two pings to a peer that is in doubt.
+	pingTick = 200 * time.Millisecond
+	// firstAnswer is the time in which a peer must answer after memberlist has called it dead.
+	firstAnswer = 2 * pingTick
+	// An answer keeps a peer alive for answerLasts. The pings begin again after answerPause.
+	answerLasts, answerPause = 3 * time.Second, 2 * time.Second
+	// A dead peer gets a ping after deadPause, and at most deadPerTick of them get one at a time.
+	deadPause   = 4 * time.Second
+	deadPerTick = 4
+)
+
+// absence is the state of a listed peer that is no member for memberlist.
+type absence struct {
+	aliveUntil time.Time // zero if the peer is not alive
+	nextPing   time.Time
+}
+
+// large reports whether the cluster is not small. The caller holds mu.
+func (m *Member) large() bool { return len(m.peers) > smallCluster }
+
+// noteAbsent notes that a listed peer is no member. If it was alive, it may stay so. The caller holds mu.
+func (m *Member) noteAbsent(id swarmnet.NodeID) {
+	a := &absence{nextPing: time.Now().Add(deadPause)}
+	m.absent[id] = a
+	signal(m.contact)
+	signal(m.pingsNeeded)
+	if m.alive(id) && m.large() {
+		*a = absence{aliveUntil: time.Now().Add(firstAnswer)}
+		m.sendPing(id, gossip.Message{Ping: true})
+	} else if m.alive(id) {
+		m.setAlive(id, false)
+	}
+}
+
+// pingAbsent pings the absent peers until ctx ends.
+func (m *Member) pingAbsent(ctx context.Context) error {
+	var tick <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.pingsNeeded:
+			if tick == nil {
+				tick = time.After(pingTick)
+			}
+		case <-tick:
+			if tick = nil; m.pingDue(time.Now()) {
+				tick = time.After(pingTick)
+			}
+		}
+	}
+}
+
+// pingDue sends the pings that are due, and gives up the peers without an answer. It reports whether more will be due.
+func (m *Member) pingDue(now time.Time) (more bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	dead := 0
+	for id, a := range m.absent {
+		alive := !a.aliveUntil.IsZero()
+		switch {
+		case alive && !now.Before(a.aliveUntil):
+			*a = absence{nextPing: now.Add(deadPause)}
+			m.setAlive(id, false)
+		case now.Before(a.nextPing):
+		case alive:
+			m.sendPing(id, gossip.Message{Ping: true})
+		case m.large() && dead < deadPerTick:
+			dead, a.nextPing = dead+1, now.Add(deadPause)
+			m.sendPing(id, gossip.Message{Ping: true})
+		}
+		more = more || alive || m.large()
+	}
+	return more
+}
+
+// takePing answers a ping, or notes an answer.
+func (m *Member) takePing(msg gossip.Message) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if msg.Ping && !m.left {
+		m.sendPing(msg.From, gossip.Message{Pong: true})
+	}
+	if a := m.absent[msg.From]; msg.Pong && a != nil {
+		*a = absence{aliveUntil: time.Now().Add(answerLasts), nextPing: time.Now().Add(answerPause)}
+		m.seen[msg.From] = &node{alive: m.alive(msg.From), addr: listedNode(m.peers[msg.From])}
+		m.setAlive(msg.From, true)
+		signal(m.pingsNeeded)
+	}
+}
+
+// sendPing sends a ping or an answer to a listed peer, whether it is alive or not. The caller holds mu.
+func (m *Member) sendPing(to swarmnet.NodeID, msg gossip.Message) {
+	if p := m.peers[to]; m.list != nil && p.GossipAddr.IsValid() && !p.GossipAddr.Addr().IsUnspecified() {
+		msg.From = m.cfg.NodeID
+		m.sendTo(&node{addr: listedNode(p)}, msg)
+	}
+}
+
+func listedNode(p PeerInfo) memberlist.Node {
+	return memberlist.Node{Name: string(p.NodeID), Addr: net.IP(p.GossipAddr.Addr().AsSlice()), Port: p.GossipAddr.Port()}
+}
