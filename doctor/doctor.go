@@ -41,6 +41,7 @@ type Facts struct {
 	Kernel     string
 	Neighbours Neighbours
 	Conntrack  Conntrack
+	Capacity   Capacity
 	// Member is set if the node is in a cluster.
 	Member bool
 	// Removed is the message about the cluster that has removed this node. It is empty if there is none, or if the node
@@ -175,7 +176,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		conntrack, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate,
+		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate,
 		rootCertificate, managers, encryption, nodes, pathMTU,
 		ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {

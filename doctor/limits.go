@@ -61,7 +61,7 @@ func conntrack(f Facts) []Finding {
 	switch percent := 100 * int64(max(c.Host, c.Fabric)) / int64(c.Limit); {
 	case percent >= 99:
 		return one("conntrack", Wrong, found+": new connections are dropped", cure)
-	case percent >= 80:
+	case percent >= nearlyFull:
 		return one("conntrack", Note, found+": new connections are dropped once a table is full", cure)
 	}
 	return one("conntrack", OK, found, "")

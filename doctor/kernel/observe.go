@@ -111,7 +111,10 @@ func (o *observer) observe(ctx context.Context) {
 	if c, err := nl.Open(o.cfg.fabric()); err == nil {
 		f.HasFabric, f.FabricNF = true, bridgeNetfilter(c)
 		f.Conntrack.Fabric, _ = c.CountFlows()
+		f.Capacity = capacity(host, c)
 		c.Close()
+	} else {
+		f.Capacity = capacity(host, nil)
 	}
 	if f.Underlay, err = o.underlay(host); err != nil {
 		o.skipped("underlay", err)
