@@ -1,10 +1,12 @@
 package nl
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -13,47 +15,67 @@ import (
 
 // Addrs returns the addresses of an interface with their prefix lengths, without IPv6 link-local ones of the kernel.
 // Index 0 means all interfaces.
-func (c *Conn) Addrs(index int) ([]netip.Prefix, error) {
-	var link netlink.Link
-	if index != 0 {
-		link = ref(index)
+func (c *Conn) Addrs(index int) (out []netip.Prefix, err error) {
+	list, err := c.LinkAddrs(index)
+	for _, a := range list {
+		out = append(out, a.Prefix)
 	}
-	return dump("addresses", func() ([]netip.Prefix, error) {
-		list, err := c.h.AddrList(link, netlink.FAMILY_ALL)
-		if err != nil {
-			return nil, err
+	return out, err
+}
+
+// Addr is an address of an interface.
+type Addr struct {
+	Index  int
+	Prefix netip.Prefix
+}
+
+// LinkAddrs is Addrs with the interface of each address.
+func (c *Conn) LinkAddrs(index int) ([]Addr, error) {
+	return dump("addresses", func() (out []Addr, err error) {
+		for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
+			msg := make([]byte, unix.NLMSG_HDRLEN+unix.SizeofIfAddrmsg)
+			msg[unix.NLMSG_HDRLEN] = family
+			binary.NativeEndian.PutUint32(msg[unix.NLMSG_HDRLEN+4:], uint32(index))
+			err = errors.Join(err, c.dumpRaw(msg, unix.RTM_GETADDR, func(body []byte) {
+				// A kernel without a family answers with all others.
+				if a, ok := parseAddr(body); ok && body[0] == family && (index == 0 || a.Index == index) {
+					out = append(out, a)
+				}
+			}))
 		}
-		var out []netip.Prefix
-		for _, a := range list {
-			if p, ok := given(a); ok {
-				out = append(out, p)
-			}
-		}
-		return out, nil
+		return out, err
 	})
 }
 
-// given returns false for addresses that the kernel created.
-func given(a netlink.Addr) (netip.Prefix, bool) {
-	p, ok := fromIPNet(a.IPNet)
-	return p, ok && (p.Addr().Is4() || !p.Addr().IsLinkLocalUnicast())
+// parseAddr parses a struct ifaddrmsg and its attributes. ok is false for addresses that the kernel created.
+func parseAddr(b []byte) (a Addr, ok bool) {
+	if len(b) < unix.SizeofIfAddrmsg {
+		return a, false
+	}
+	var addr, local netip.Addr
+	eachAttr(b[unix.SizeofIfAddrmsg:], func(typ uint16, data []byte) {
+		switch typ {
+		case unix.IFA_ADDRESS:
+			addr, _ = netip.AddrFromSlice(data)
+		case unix.IFA_LOCAL:
+			local, _ = netip.AddrFromSlice(data)
+		}
+	})
+	a = Addr{int(binary.NativeEndian.Uint32(b[4:])), netip.PrefixFrom(addr, int(b[1]))}
+	if local.IsValid() && local != addr { // addr and the prefix length are those of a peer
+		a.Prefix = netip.PrefixFrom(local, local.BitLen())
+	}
+	return a, a.Prefix.IsValid() && (a.Prefix.Addr().Is4() || !a.Prefix.Addr().IsLinkLocalUnicast())
 }
 
 // LinkWith returns the interface with an address that Addrs would list.
 func (c *Conn) LinkWith(addr netip.Addr) (l Link, ok bool, err error) {
-	at, err := dump("addresses", func() (at []int, err error) {
-		list, err := c.h.AddrList(nil, netlink.FAMILY_ALL)
-		for _, a := range list {
-			if p, ok := given(a); ok && p.Addr() == addr {
-				at = append(at, a.LinkIndex)
-			}
-		}
-		return at, err
-	})
-	if err != nil || len(at) == 0 {
+	list, err := c.LinkAddrs(0)
+	at := slices.IndexFunc(list, func(a Addr) bool { return a.Prefix.Addr() == addr })
+	if at < 0 {
 		return Link{}, false, err
 	}
-	l, err = c.LinkByIndex(at[0])
+	l, err = c.LinkByIndex(list[at].Index)
 	return l, err == nil, err
 }
 

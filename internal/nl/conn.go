@@ -198,6 +198,36 @@ func dump[T any](what string, f func() ([]T, error)) ([]T, error) {
 	}
 }
 
+// dumpRaw sends a request for a dump, and passes the body of each answer to fn. It fills in the message header. If the
+// request names an interface that does not exist, there are no answers.
+func (c *Conn) dumpRaw(msg []byte, typ uint16, fn func(body []byte)) error {
+	seq := c.seq
+	c.seq++
+	putHeader(msg, typ, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, seq)
+	if err := c.sendRaw(msg); err != nil {
+		return err
+	}
+	interrupted := false
+	err := c.raw.receive(func(a answer) (bool, error) {
+		if a.seq != seq {
+			return false, nil
+		}
+		interrupted = interrupted || a.flags&unix.NLM_F_DUMP_INTR != 0
+		if a.typ != unix.NLMSG_DONE && a.typ != unix.NLMSG_ERROR {
+			fn(a.body)
+			return false, nil
+		}
+		if e := a.errno(); e != 0 && e != unix.ENODEV {
+			return true, e
+		}
+		return true, nil
+	})
+	if err == nil && interrupted {
+		err = netlink.ErrDumpInterrupted
+	}
+	return err
+}
+
 // absent reports whether an error means that the object to remove does not exist.
 func absent(err error) bool {
 	var notFound netlink.LinkNotFoundError

@@ -18,13 +18,16 @@ type Event struct {
 	NSID int
 	// Lost means that events were lost. Anything may have changed, in any namespace.
 	Lost bool
-	// Renumbered means that the numbers of namespaces have changed.
+	// Renumbered means that a namespace has got or lost Number.
 	Renumbered bool
-	// Alias is the alias of the interface that changed, if it has one.
-	Alias string
-	// Index is the index of the interface that changed, or of the one with the changed neighbour or FDB entry. It is
-	// 0 if there is none or if it is unknown.
-	Index int
+	Number     int
+	// Table means that one of our nftables tables has changed.
+	Table bool
+	// Name and Alias are those of the interface that changed.
+	Name, Alias string
+	// Index is the index of the interface that changed, or of the one with the changed address, route, setting,
+	// neighbour or FDB entry. It is 0 if there is none or if it is unknown. Master is its bridge, if the event names it.
+	Index, Master int
 	// Link means that an interface has changed. Gone means that it no longer exists.
 	Link, Gone bool
 }
@@ -143,7 +146,7 @@ func (e *Events) Next(fn func(Event)) error {
 		typ, flags, body := binary.NativeEndian.Uint16(b[4:]), binary.NativeEndian.Uint16(b[6:]), b[unix.NLMSG_HDRLEN:length]
 		if e.nft {
 			if ourTable(body) {
-				fn(Event{NSID: nsid})
+				fn(Event{NSID: nsid, Table: true})
 			}
 		} else if ev, ok := linkEvent(typ, flags, body); ok {
 			ev.NSID = nsid
@@ -190,26 +193,52 @@ func linkEvent(typ, flags uint16, body []byte) (ev Event, ok bool) {
 			ev.Index = int(int32(binary.NativeEndian.Uint32(body[4:])))
 			ev.Gone = typ == unix.RTM_DELLINK && body[0] != unix.AF_BRIDGE // with AF_BRIDGE, only a port has left the bridge
 			eachAttr(body[unix.SizeofIfInfomsg:], func(typ uint16, data []byte) {
-				if typ == unix.IFLA_IFALIAS {
+				switch typ {
+				case unix.IFLA_IFALIAS:
 					ev.Alias = strings.TrimRight(string(data), "\x00")
+				case unix.IFLA_IFNAME:
+					ev.Name = strings.TrimRight(string(data), "\x00")
+				case unix.IFLA_MASTER:
+					ev.Master = number(data)
 				}
 			})
 		}
 		return ev, true
 	case unix.RTM_NEWROUTE, unix.RTM_DELROUTE:
-		return ev, len(body) >= unix.SizeofRtMsg && (body[5] == RouteProtocol || flags&unix.NLM_F_REPLACE != 0)
+		if len(body) < unix.SizeofRtMsg || body[5] != RouteProtocol {
+			return ev, flags&unix.NLM_F_REPLACE != 0 // the event does not name the interface of the replaced route
+		}
+		ev.Index = numberIn(body, unix.SizeofRtMsg, unix.RTA_OIF)
+	case unix.RTM_NEWADDR, unix.RTM_DELADDR:
+		a, _ := parseAddr(body)
+		ev.Index = a.Index
+	case unix.RTM_NEWNETCONF, unix.RTM_DELNETCONF:
+		const ifindex = 1 // NETCONFA_IFINDEX; it is negative for "all" and "default"
+		ev.Index = max(0, int(int32(numberIn(body, genericHeader, ifindex))))
 	case unix.RTM_NEWNEIGH, unix.RTM_DELNEIGH:
 		const byItself = unix.NUD_INCOMPLETE | unix.NUD_REACHABLE | unix.NUD_STALE | unix.NUD_DELAY | unix.NUD_PROBE
 		if len(body) < unix.SizeofNdMsg || binary.NativeEndian.Uint16(body[8:])&byItself != 0 {
 			return ev, false
 		}
 		ev.Index = int(int32(binary.NativeEndian.Uint32(body[4:])))
-		return ev, true
+		ev.Master = numberIn(body, unix.SizeofNdMsg, unix.NDA_MASTER)
 	case unix.RTM_NEWNSID, unix.RTM_DELNSID:
-		ev.Renumbered = true
-		return ev, true
+		ev.Renumbered, ev.Number = true, numberIn(body, genericHeader, unix.NETNSA_NSID)
 	}
 	return ev, true
+}
+
+// genericHeader is the size of a struct rtgenmsg or netconfmsg with its padding.
+const genericHeader = 4
+
+// numberIn returns the value of an attribute after a header of some size, or 0.
+func numberIn(body []byte, header int, attr uint16) (n int) {
+	eachAttr(body[min(header, len(body)):], func(typ uint16, data []byte) {
+		if typ == attr {
+			n = number(data)
+		}
+	})
+	return n
 }
 
 // EnsureNSID assigns a number to another namespace, so that listeners in the connection's namespace receive its

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"net/netip"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
@@ -41,14 +40,14 @@ func (n Neigh) words() string {
 	return "neigh " + n.String()
 }
 
-// Neighs returns the permanent neighbour entries of an interface, for both families.
+// Neighs returns the permanent neighbour entries of an interface, for both families. Index 0 means all interfaces.
 func (c *Conn) Neighs(index int) ([]Neigh, error) {
 	return dump("neighbours", func() ([]Neigh, error) {
 		var out []Neigh
 		for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
 			err := c.dumpNeigh(family, index, func(e entry) {
 				if e.addr.IsValid() && e.state&unix.NUD_PERMANENT != 0 {
-					out = append(out, Neigh{Index: index, MAC: e.mac, Addr: e.addr})
+					out = append(out, Neigh{Index: e.index, MAC: e.mac, Addr: e.addr})
 				}
 			})
 			if err != nil {
@@ -60,12 +59,12 @@ func (c *Conn) Neighs(index int) ([]Neigh, error) {
 }
 
 // FDB returns the permanent FDB entries of an interface: those of a VXLAN device, which have a VTEP, and those that
-// its bridge has for it.
+// its bridge has for it. Index 0 means all interfaces.
 func (c *Conn) FDB(index int) ([]Neigh, error) {
 	return dump("forwarding entries", func() ([]Neigh, error) {
 		var out []Neigh
 		err := c.dumpNeigh(unix.AF_BRIDGE, index, func(e entry) {
-			if e.state&(unix.NUD_PERMANENT|unix.NUD_NOARP) == 0 || e.index != index {
+			if e.state&(unix.NUD_PERMANENT|unix.NUD_NOARP) == 0 {
 				return
 			}
 			if e.vlan != 0 { // kernels with VLAN filtering repeat each entry for the default VLAN
@@ -74,7 +73,7 @@ func (c *Conn) FDB(index int) ([]Neigh, error) {
 			if !e.addr.IsValid() && (e.flags&unix.NTF_SELF != 0 || e.master == 0 && e.flags&unix.NTF_MASTER == 0) {
 				return // the address of the device itself
 			}
-			out = append(out, Neigh{Index: index, MAC: e.mac, VTEP: e.addr})
+			out = append(out, Neigh{Index: e.index, MAC: e.mac, VTEP: e.addr})
 		})
 		return out, err
 	})
@@ -93,43 +92,17 @@ type entry struct {
 func (c *Conn) dumpNeigh(family byte, index int, fn func(entry)) error {
 	msg := make([]byte, unix.NLMSG_HDRLEN+unix.SizeofNdMsg)
 	msg[unix.NLMSG_HDRLEN] = family
-	seq := c.seq
-	c.seq++
 	if family == unix.AF_BRIDGE {
 		binary.NativeEndian.PutUint32(msg[unix.NLMSG_HDRLEN+4:], uint32(index))
-	} else {
+	} else if index != 0 {
 		// Neighbour dumps are filtered by an attribute. Their header must be zero.
-		var i [4]byte
-		binary.NativeEndian.PutUint32(i[:], uint32(index))
-		msg = appendAttr(msg, unix.NDA_IFINDEX, i[:])
+		msg = appendAttr(msg, unix.NDA_IFINDEX, binary.NativeEndian.AppendUint32(nil, uint32(index)))
 	}
-	putHeader(msg, unix.RTM_GETNEIGH, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, seq)
-	if err := c.sendRaw(msg); err != nil {
-		return err
-	}
-	interrupted := false
-	err := c.raw.receive(func(a answer) (bool, error) {
-		if a.seq != seq {
-			return false, nil
+	return c.dumpRaw(msg, unix.RTM_GETNEIGH, func(body []byte) {
+		if e, ok := parseEntry(body); ok && (index == 0 || e.index == index) {
+			fn(e)
 		}
-		interrupted = interrupted || a.flags&unix.NLM_F_DUMP_INTR != 0
-		switch a.typ {
-		case unix.NLMSG_DONE, unix.NLMSG_ERROR:
-			if e := a.errno(); e != 0 {
-				return true, e
-			}
-			return true, nil
-		case unix.RTM_NEWNEIGH:
-			if e, ok := parseEntry(a.body); ok && e.index == index {
-				fn(e)
-			}
-		}
-		return false, nil
 	})
-	if err == nil && interrupted {
-		err = netlink.ErrDumpInterrupted
-	}
-	return err
 }
 
 // parseEntry parses a struct ndmsg and its attributes. ok is false if the entry has no MAC.

@@ -1,9 +1,11 @@
 package nl
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -25,29 +27,82 @@ type Route struct {
 }
 
 // Routes returns our routes in a table, for both families. Table 0 means the main table.
-func (c *Conn) Routes(table int) ([]Route, error) {
-	if table == 0 {
-		table = unix.RT_TABLE_MAIN
+func (c *Conn) Routes(table int) ([]Route, error) { return c.RoutesOf(table, 0) }
+
+// RoutesOf is Routes for those through one interface. Index 0 means all interfaces.
+func (c *Conn) RoutesOf(table, index int) ([]Route, error) {
+	if table == unix.RT_TABLE_MAIN {
+		table = 0
 	}
-	return c.routesIn(table)
+	all, err := c.ourRoutes(index)
+	return slices.DeleteFunc(all, func(r Route) bool { return r.Table != table }), err
 }
 
 // RoutesOfAllTables returns our routes in all tables, for both families.
-func (c *Conn) RoutesOfAllTables() ([]Route, error) { return c.routesIn(unix.RT_TABLE_UNSPEC) }
+func (c *Conn) RoutesOfAllTables() ([]Route, error) { return c.ourRoutes(0) }
 
-func (c *Conn) routesIn(table int) ([]Route, error) {
-	return dump("routes", func() ([]Route, error) {
-		list, err := c.h.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: table, Protocol: RouteProtocol},
-			netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
-		if err != nil {
-			return nil, err
+// ourRoutes lets the kernel select the routes, because the library would read all of them.
+func (c *Conn) ourRoutes(index int) ([]Route, error) {
+	return dump("routes", func() (out []Route, err error) {
+		for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
+			msg := make([]byte, unix.NLMSG_HDRLEN+unix.SizeofRtMsg)
+			msg[unix.NLMSG_HDRLEN], msg[unix.NLMSG_HDRLEN+5] = family, RouteProtocol
+			if index != 0 {
+				msg = appendAttr(msg, unix.RTA_OIF, binary.NativeEndian.AppendUint32(nil, uint32(index)))
+			}
+			err = errors.Join(err, c.dumpRaw(msg, unix.RTM_GETROUTE, func(b []byte) {
+				if len(b) < unix.SizeofRtMsg || b[0] != family || b[5] != RouteProtocol {
+					return
+				}
+				if r, cached := parseRoute(b); !cached && (index == 0 || r.Index == index) {
+					out = append(out, r)
+				}
+			}))
 		}
-		out := make([]Route, 0, len(list))
-		for _, r := range list {
-			out = append(out, fromRoute(r))
-		}
-		return out, nil
+		return out, err
 	})
+}
+
+// parseRoute parses a struct rtmsg and its attributes. cached is set for an exception that the kernel has derived from
+// a route.
+func parseRoute(b []byte) (r Route, cached bool) {
+	six, flags, dst := b[0] == unix.AF_INET6, binary.NativeEndian.Uint32(b[8:]), netip.IPv4Unspecified()
+	if six {
+		dst = netip.IPv6Unspecified()
+	}
+	r = Route{Table: int(b[4]), Local: b[7] == unix.RTN_LOCAL, Onlink: flags&unix.RTNH_F_ONLINK != 0}
+	eachAttr(b[unix.SizeofRtMsg:], func(typ uint16, data []byte) {
+		addr, _ := netip.AddrFromSlice(data)
+		switch typ {
+		case unix.RTA_DST:
+			dst = addr
+		case unix.RTA_GATEWAY:
+			r.Via = addr.Unmap()
+		case unix.RTA_PREFSRC:
+			r.Src = addr.Unmap()
+		case unix.RTA_OIF:
+			r.Index = number(data)
+		case unix.RTA_PRIORITY:
+			r.Metric = number(data)
+		case unix.RTA_TABLE:
+			r.Table = number(data)
+		}
+	})
+	if r.Dst = netip.PrefixFrom(dst, int(b[1])); r.Table == unix.RT_TABLE_MAIN {
+		r.Table = 0
+	}
+	if six && r.Metric == defaultMetric6 {
+		r.Metric = 0
+	}
+	return r, flags&unix.RTM_F_CLONED != 0
+}
+
+// number returns the value of an attribute of 32 bits, or 0 if it has another size.
+func number(data []byte) int {
+	if len(data) != 4 {
+		return 0
+	}
+	return int(binary.NativeEndian.Uint32(data))
 }
 
 // AllRoutes returns all unicast routes of the main table, for both families.
