@@ -21,7 +21,8 @@ const (
 	delTable
 	addSet
 	addChain
-	fillChain // flush the chain, then add its rules
+	fillChain   // flush the chain, then add its rules
+	appendRules // add the rules of the step's chain at the end
 	setElems
 	delChain
 	delSet
@@ -59,10 +60,19 @@ func Diff(have *Table, want Table) (steps []step, changes int) {
 		}
 	}
 	for _, c := range want.Chains {
-		if !slices.EqualFunc(oldChains[c.Name].Rules, c.Rules, func(a, b Rule) bool { return a.ID == b.ID }) {
+		old := oldChains[c.Name].Rules
+		kept := len(old) <= len(c.Rules) &&
+			slices.EqualFunc(old, c.Rules[:len(old)], func(a, b Rule) bool { return a.ID == b.ID })
+		switch {
+		case kept && len(old) == len(c.Rules):
+			continue
+		case kept && len(old) > 0:
+			c.Rules = c.Rules[len(old):]
+			steps = append(steps, step{kind: appendRules, chain: c})
+		default:
 			steps = append(steps, step{kind: fillChain, chain: c})
-			changes++
 		}
+		changes++
 	}
 	var later []step
 	for _, verdict := range []bool{false, true} { // data first, because verdicts lead to rules that look it up
@@ -83,18 +93,19 @@ func Diff(have *Table, want Table) (steps []step, changes int) {
 		}
 	}
 	steps = append(steps, later...)
+	for _, c := range want.Chains {
+		delete(oldChains, c.Name)
+	}
+	for _, s := range want.Sets {
+		delete(oldSets, s.Name)
+	}
 	for _, name := range slices.Sorted(maps.Keys(oldChains)) {
-		if !slices.ContainsFunc(want.Chains, func(c Chain) bool { return c.Name == name }) {
-			steps = append(steps, step{kind: delChain, chain: oldChains[name]})
-			changes++
-		}
+		steps = append(steps, step{kind: delChain, chain: oldChains[name]})
 	}
 	for _, name := range slices.Sorted(maps.Keys(oldSets)) {
-		if !slices.ContainsFunc(want.Sets, func(s Set) bool { return s.Name == name }) {
-			steps = append(steps, step{kind: delSet, set: oldSets[name]})
-			changes++
-		}
+		steps = append(steps, step{kind: delSet, set: oldSets[name]})
 	}
+	changes += len(oldChains) + len(oldSets)
 	return steps, changes
 }
 
@@ -154,11 +165,13 @@ func compatible(have, want Table) bool {
 			}
 		}
 	}
+	bases := make(map[string]*Base, len(have.Chains))
 	for _, h := range have.Chains {
-		for _, w := range want.Chains {
-			if h.Name == w.Name && (h.Base == nil) != (w.Base == nil) || h.Name == w.Name && h.Base != nil && *h.Base != *w.Base {
-				return false
-			}
+		bases[h.Name] = h.Base
+	}
+	for _, w := range want.Chains {
+		if h, had := bases[w.Name]; had && ((h == nil) != (w.Base == nil) || h != nil && *h != *w.Base) {
+			return false
 		}
 	}
 	return true

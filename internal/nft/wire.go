@@ -87,7 +87,9 @@ func units(t Table, steps []step) []unit {
 		case addChain:
 			structure = append(structure, addChainMessage(t, s.chain))
 		case fillChain:
-			structure = append(structure, fill(t, s.chain)...)
+			structure = append(append(structure, flush(t, s.chain)), ruleMessages(t, s.chain)...)
+		case appendRules:
+			structure = append(structure, ruleMessages(t, s.chain)...)
 		case setElems:
 			out = append(out, elemMessages(t, s))
 		case delChain, delSet:
@@ -128,8 +130,7 @@ func flush(t Table, c Chain) message {
 	return newMessage(unix.NFT_MSG_DELRULE, 0, t.Family, text(unix.NFTA_RULE_TABLE, t.Name), text(unix.NFTA_RULE_CHAIN, c.Name))
 }
 
-func fill(t Table, c Chain) []message {
-	out := []message{flush(t, c)}
+func ruleMessages(t Table, c Chain) (out []message) {
 	for _, r := range c.Rules {
 		var list [][]byte
 		for _, e := range r.Exprs {

@@ -44,7 +44,7 @@ func describe(t Table, steps []step) (out []change) {
 			line(s.kind == delSet, "set %s %s", name, s.set.Name)
 		case addChain, delChain:
 			line(s.kind == delChain, "chain %s %s", name, s.chain.Name)
-		case fillChain:
+		case fillChain, appendRules:
 			line(false, "rules of chain %s %s", name, s.chain.Name)
 		case setElems:
 			for _, k := range slices.Sorted(maps.Keys(s.drop)) {
