@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"slices"
 
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/nft"
@@ -175,7 +176,10 @@ func restrictNothing(a, b ingress.Mesh) (ingress.Mesh, ingress.Mesh) { return a,
 
 func restrictFabric(a, b fabricWant) (fabricWant, fabricWant) {
 	a.ports, b.ports = restrictPorts(a.ports, b.ports)
-	a.mesh.Direct, b.mesh.Direct = ordered.Differ(a.mesh.Direct, b.mesh.Direct, ingress.Direct.Compare)
+	a.mesh.Subnets, b.mesh.Subnets = restrictSubnets(a.mesh.Subnets, b.mesh.Subnets)
+	if slices.Equal(closed(a.mesh.Subnets), closed(b.mesh.Subnets)) { // otherwise a new set needs all its elements
+		a.mesh.Direct, b.mesh.Direct = ordered.Differ(a.mesh.Direct, b.mesh.Direct, ingress.Direct.Compare)
+	}
 	a.sources, b.sources = a.sources.differ(b.sources)
 	a.mesh.Ports, a.mesh.Tasks, b.mesh.Ports, b.mesh.Tasks = nil, nil, nil, nil // these are in no table
 	return a, b

@@ -1,8 +1,13 @@
 package kernel
 
 import (
+	"cmp"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -45,4 +50,30 @@ func overlapRules(m ingress.Mesh) (rules []nft.Rule, chains []nft.Chain, sets []
 		last.Rules = append(last.Rules, nft.R(nft.INet, nft.BothIn(sub.Prefix), nft.Masquerade()))
 	}
 	return rules, chains, append(sets, shared)
+}
+
+// restrictSubnets drops the networks that have the same subnets in both lists, and a chain of their own. The first
+// network stays, because Mesh.AnswersByMark asks whether there is any.
+func restrictSubnets(a, b []ingress.Subnet) (ra, rb []ingress.Subnet) {
+	needed := map[swarmnet.VNI]bool{}
+	onlyA, onlyB := ordered.Differ(a, b, func(x, y ingress.Subnet) int {
+		return cmp.Or(cmp.Compare(x.VNI, y.VNI), x.Prefix.Addr().Compare(y.Prefix.Addr()))
+	})
+	for _, sub := range slices.Concat(onlyA, onlyB, a[:min(1, len(a))]) {
+		needed[sub.VNI] = true
+	}
+	pick := func(list []ingress.Subnet) (out []ingress.Subnet) {
+		for _, sub := range list {
+			if sub.Closed || needed[sub.VNI] {
+				out = append(out, sub)
+			}
+		}
+		return out
+	}
+	return pick(a), pick(b)
+}
+
+// closed returns the subnets without a gateway.
+func closed(all []ingress.Subnet) []ingress.Subnet {
+	return slices.DeleteFunc(slices.Clone(all), func(s ingress.Subnet) bool { return !s.Closed })
 }
