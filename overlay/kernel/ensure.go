@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/nl"
@@ -43,9 +44,11 @@ func (f *Fabric) ensure(ctx context.Context, d overlay.Desired, full bool) (ther
 			return f.followSourceRules(c)
 		},
 		func() error {
-			return f.ensureTable(ctx, c.host.NS(), &f.hostMemo, hostTable(f.cfg.Uplink, d, f.sources...))
+			if !p.IsDry() {
+				f.ensured, f.uplinkIndex = time.Now(), c.uplinkIndex
+			}
+			return f.ensureTables(ctx, c, d)
 		},
-		func() error { return f.ensureTable(ctx, c.fabric.NS(), &f.fabricMemo, fabricTable(d, c.uplinkIndex)) },
 	} {
 		if err := step(); err != nil {
 			return false, err
@@ -168,7 +171,7 @@ func ensureEnd(c *nl.Conn, l nl.Link, mtu int, want []netip.Prefix) error {
 			return err
 		}
 	}
-	routes, err := c.Routes(0)
+	routes, err := c.RoutesOf(0, l.Index)
 	if err != nil {
 		return err
 	}
@@ -194,7 +197,7 @@ func onLink(p netip.Prefix, link int) nl.Route {
 
 // ensureDefaults adds default routes from the fabric to the host.
 func ensureDefaults(c *nl.Conn, uplink int, gateways ...netip.Addr) error {
-	have, err := c.Routes(0)
+	have, err := c.RoutesOf(0, uplink)
 	if err != nil {
 		return err
 	}

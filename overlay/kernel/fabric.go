@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"net/netip"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/nl"
@@ -59,6 +59,9 @@ type Config struct {
 	// Dirty reports whether the kernel's state may have changed since its last call. While it returns false,
 	// differences are applied without reading the networks first. nil means always true.
 	Dirty func() bool
+	// Events reports whether there have been kernel events since its last call that do not set Dirty, and returns the
+	// networks that they name. Then only these networks and the tables are checked. nil means that there are none.
+	Events func() (networks []swarmnet.VNI, some bool)
 	// Clocks are shared with other users of our tables in the same namespaces. nil means that there are none.
 	Clocks *nft.Clocks
 	Logger *slog.Logger
@@ -71,9 +74,11 @@ type Fabric struct {
 	// is lost. nil means that there is none yet.
 	held    *netns.Handle
 	looked  time.Time
+	ensured time.Time        // when ensure last ran
 	applied *overlay.Desired // the state that was applied last; nil: the networks must be read
 
-	hostMemo, fabricMemo, encryptedMemo nft.Memo // caches of the tables
+	hostCache, fabricCache, encryptedCache tableCache
+	uplinkIndex                            int // of the fabric's end, when last read
 
 	sources      []netip.Prefix // of the host's routing rules, when last read
 	limitsRaised bool           // the limits of the neighbour tables have been checked
@@ -93,6 +98,9 @@ func New(cfg Config) *Fabric {
 	if cfg.Dirty == nil {
 		cfg.Dirty = func() bool { return true }
 	}
+	if cfg.Events == nil {
+		cfg.Events = func() ([]swarmnet.VNI, bool) { return nil, false }
+	}
 	if cfg.Clocks == nil {
 		cfg.Clocks = &nft.Clocks{}
 	}
@@ -104,10 +112,6 @@ func New(cfg Config) *Fabric {
 
 // Path returns the path of the fabric's namespace.
 func (f *Fabric) Path() string { return filepath.Join(f.cfg.NetnsDir, FabricName) }
-
-// passes bounds how often Reconcile reads the state again. If a device had to be created again, its entries are
-// missing, too.
-const passes = 3
 
 // Reconcile applies d and returns the operations on networks, which are none if the kernel was up to date. It also
 // adds all changes to the plan of the context. If the plan is dry, it changes nothing.
@@ -125,118 +129,6 @@ func (f *Fabric) Reconcile(ctx context.Context, d overlay.Desired) ([]overlay.Op
 		}
 	}
 	return ops, err
-}
-
-func (f *Fabric) reconcileNetworks(ctx context.Context, d overlay.Desired) ([]overlay.Op, error) {
-	if plan.From(ctx).IsDry() {
-		return f.look(ctx, d)
-	}
-	applied := f.applied
-	f.applied = nil
-	upToDate := !f.cfg.Dirty() && applied != nil && time.Since(f.looked) < fullLook
-	if upToDate {
-		was, is, ok := overlay.Step(*applied, d)
-		if ok && overlay.HasEndpoints(was, is) {
-			ops, err := f.change(ctx, d, was.Objects(), is.Objects())
-			if err != nil {
-				return nil, wrap(err)
-			}
-			f.applied = &d
-			return ops, nil
-		}
-		upToDate = ok
-	}
-	if upToDate {
-		there, err := f.ensure(ctx, d, false)
-		if err == nil && there {
-			f.applied = &d
-		}
-		return nil, wrap(err)
-	}
-	ops, err := f.look(ctx, d)
-	if err == nil {
-		f.applied = &d
-	}
-	return ops, err
-}
-
-// fullLook is the interval at which the networks are read even without a sign of a change.
-const fullLook = 30 * time.Second
-
-// change applies the difference between two states, without reading the current one.
-func (f *Fabric) change(ctx context.Context, d overlay.Desired, have, want []overlay.Object) ([]overlay.Op, error) {
-	c, err := f.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.close()
-	ops := overlay.Diff(c.possible(have), c.possible(want))
-	note(c.plan, ops)
-	return ops, c.perform(d, have, ops)
-}
-
-// perform applies the operations and announces addresses that have moved.
-func (c *conns) perform(d overlay.Desired, have []overlay.Object, ops []overlay.Op) error {
-	if err := c.fabric.Quietly(func() error { return c.host.Quietly(func() error { return c.apply(ops) }) }); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(ops, func(op overlay.Op) bool { return op.Kind == overlay.KindDevices && !op.Remove }) {
-		if err := c.fabric.Sysctls(bridgeSysctls(d)); err != nil {
-			return err
-		}
-	}
-	return c.announce(overlay.Moved(have, ops))
-}
-
-// look reads the current state and applies the differences to d.
-func (f *Fabric) look(ctx context.Context, d overlay.Desired) ([]overlay.Op, error) {
-	began := time.Now()
-	if there, err := f.ensure(ctx, d, true); err != nil || !there {
-		return nil, wrap(err)
-	}
-	c, err := f.open(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("fabric: %w", err)
-	}
-	defer c.close()
-	want := c.possible(d.Objects())
-	var done []overlay.Op
-	for pass := range passes {
-		if pass > 0 || len(c.plan.Lines()) > 0 { // the plan already has changes that have been applied
-			began = time.Now()
-		}
-		if !c.plan.IsDry() {
-			f.looked = began
-		}
-		have, stray, err := c.observe()
-		if err != nil {
-			return done, fmt.Errorf("fabric: %w", err)
-		}
-		ops := overlay.Diff(have, want)
-		if len(ops) == 0 && stray.none() {
-			return done, nil
-		}
-		note(c.plan, ops)
-		if c.plan.IsDry() {
-			return nil, c.removeStrays(stray)
-		}
-		if err := c.perform(d, have, ops); err != nil {
-			return done, fmt.Errorf("fabric: %w", err)
-		}
-		if err := c.removeStrays(stray); err != nil {
-			return done, fmt.Errorf("fabric: %w", err)
-		}
-		done = append(done, ops...)
-	}
-	return done, nil
-}
-
-// possible returns the objects that this kernel supports. Without IPv6, the IPv4 objects are still created.
-func (c *conns) possible(all []overlay.Object) []overlay.Object {
-	if c.fabric.HasIPv6() {
-		return all
-	}
-	return slices.DeleteFunc(slices.Clone(all), func(o overlay.Object) bool { return o.Prefix.Addr().Is6() || o.Addr.Is6() })
 }
 
 // Remove removes the fabric, with everything in it, and our objects on the host. It removes the devices first. The
@@ -337,7 +229,7 @@ type conns struct {
 	host, fabric *nl.Conn
 	crypt        string // path of the tunnel's namespace
 	uplink       Uplink
-	uplinkIndex  int // index of the fabric's end, set by ensureUplink
+	uplinkIndex  int // index of the fabric's end, updated by ensureUplink
 	plan         *plan.Plan
 }
 
@@ -352,7 +244,10 @@ func (f *Fabric) open(ctx context.Context) (*conns, error) {
 		return nil, err
 	}
 	host.RecordSysctls(f.cfg.SysctlRecord)
-	return &conns{host: host, fabric: fabric, crypt: f.cryptPath(), uplink: f.cfg.Uplink, plan: plan.From(ctx)}, nil
+	return &conns{
+		host: host, fabric: fabric, crypt: f.cryptPath(), uplink: f.cfg.Uplink, uplinkIndex: f.uplinkIndex,
+		plan: plan.From(ctx),
+	}, nil
 }
 
 func (c *conns) close() {

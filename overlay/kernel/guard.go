@@ -72,10 +72,13 @@ func encryptedTable(subnets []netip.Prefix) nft.Table {
 // ensureEncryptedTable updates the table. Without subnets, a full pass removes it.
 func (f *Fabric) ensureEncryptedTable(ctx context.Context, host *netns.Handle, d overlay.Desired, full bool) error {
 	if len(d.EncryptedSubnets) > 0 {
-		return f.ensureTable(ctx, host, &f.encryptedMemo, encryptedTable(d.EncryptedSubnets))
+		return f.ensureTable(ctx, host, &f.encryptedCache, encryptedTable(d.EncryptedSubnets))
 	}
 	if !full {
 		return nil
+	}
+	if !plan.From(ctx).IsDry() {
+		f.encryptedCache = tableCache{}
 	}
 	return f.cfg.Clocks.With(host, func(c *nft.Conn) error {
 		if t, err := c.Observe(nft.INet, EncryptedTable); err != nil || t == nil {
@@ -86,7 +89,6 @@ func (f *Fabric) ensureEncryptedTable(ctx context.Context, host *netns.Handle, d
 		if p.IsDry() {
 			return nil
 		}
-		f.encryptedMemo = nft.Memo{}
 		return c.Remove(nft.INet, EncryptedTable)
 	})
 }

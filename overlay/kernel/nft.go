@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/plan"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -164,10 +165,43 @@ func fabricTable(d overlay.Desired, uplink int) nft.Table {
 	return nft.Table{Family: nft.INet, Name: tableName, Sets: []nft.Set{nodes, closed}, Chains: []nft.Chain{forward, post, between}}
 }
 
-// ensureTable updates the table of a namespace. memo is its cache.
-func (f *Fabric) ensureTable(ctx context.Context, ns *netns.Handle, memo *nft.Memo, t nft.Table) error {
+// tableCache has the table that was applied last.
+type tableCache struct {
+	memo nft.Memo
+	last nft.Table
+}
+
+// ensureTables updates the tables of the host and of the fabric.
+func (f *Fabric) ensureTables(ctx context.Context, c *conns, d overlay.Desired) error {
+	if err := f.ensureTable(ctx, c.host.NS(), &f.hostCache, hostTable(f.cfg.Uplink, d, f.sources...)); err != nil {
+		return err
+	}
+	return f.ensureTable(ctx, c.fabric.NS(), &f.fabricCache, fabricTable(d, c.uplinkIndex))
+}
+
+// checkTables restores the tables that were applied last, if another program has changed them.
+func (f *Fabric) checkTables(ctx context.Context, c *conns) (err error) {
+	check := func(ns *netns.Handle, cache *tableCache) {
+		if err == nil && cache.last.Name != "" {
+			err = f.ensureTable(ctx, ns, cache, cache.last)
+		}
+	}
+	check(c.host.NS(), &f.encryptedCache)
+	check(c.host.NS(), &f.hostCache)
+	check(c.fabric.NS(), &f.fabricCache)
+	return err
+}
+
+// ensureTable updates the table of a namespace. It reads the table only if another program has changed any.
+func (f *Fabric) ensureTable(ctx context.Context, ns *netns.Handle, cache *tableCache, t nft.Table) error {
 	return f.cfg.Clocks.With(ns, func(c *nft.Conn) error {
-		_, err := c.Ensure(ctx, memo, t)
+		_, ok, err := c.Change(ctx, &cache.memo, []nft.Table{cache.last}, []nft.Table{t})
+		if !ok && err == nil {
+			_, err = c.Ensure(ctx, &cache.memo, t)
+		}
+		if err == nil && !plan.From(ctx).IsDry() {
+			cache.last = t
+		}
 		return err
 	})
 }

@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 
@@ -76,7 +77,42 @@ func findDevices(links []nl.Link) (found map[swarmnet.VNI]devices, strays []stri
 	return found, strays
 }
 
-// observe reads the current objects of the fabric.
+// reading has objects of the fabric by the index of their device.
+type reading struct {
+	addrs       map[int][]nl.Addr
+	routes      map[int][]nl.Route
+	neighs, fdb map[int][]nl.Neigh
+}
+
+// read adds the objects of a device, with one dump for each kind. Index 0 means all devices.
+func (r *reading) read(c *nl.Conn, index int, bridges, vxlans bool) error {
+	neighs, err := c.Neighs(index)
+	addByIndex(&r.neighs, neighs, func(n nl.Neigh) int { return n.Index })
+	if bridges {
+		addrs, err1 := c.LinkAddrs(index)
+		routes, err2 := c.RoutesOf(0, index)
+		addByIndex(&r.addrs, addrs, func(a nl.Addr) int { return a.Index })
+		addByIndex(&r.routes, routes, func(r nl.Route) int { return r.Index })
+		err = errors.Join(err, err1, err2)
+	}
+	if vxlans {
+		fdb, err1 := c.FDB(index)
+		addByIndex(&r.fdb, fdb, func(n nl.Neigh) int { return n.Index })
+		err = errors.Join(err, err1)
+	}
+	return err
+}
+
+func addByIndex[T any](to *map[int][]T, list []T, index func(T) int) {
+	if *to == nil {
+		*to = map[int][]T{}
+	}
+	for _, v := range list {
+		(*to)[index(v)] = append((*to)[index(v)], v)
+	}
+}
+
+// observe reads the current objects of the fabric, and the host's routes to it.
 func (c *conns) observe() (objects []overlay.Object, stray strays, err error) {
 	if objects, stray.routes, err = c.observeHost(); err != nil {
 		return nil, stray, err
@@ -85,18 +121,43 @@ func (c *conns) observe() (objects []overlay.Object, stray strays, err error) {
 	if err != nil {
 		return nil, stray, err
 	}
-	found, names := findDevices(links)
-	stray.links = names
-	inTunnel := c.inTunnel()
-	routes, err := c.fabric.Routes(0)
-	if err != nil {
+	var r reading
+	if err := r.read(c.fabric, 0, true, true); err != nil {
 		return nil, stray, err
 	}
+	found, names := findDevices(links)
+	stray.links = names
+	objects, err = c.addNetworks(objects, found, r)
+	return objects, stray, err
+}
+
+// observeSome reads the current objects of some networks, without the host's routes.
+func (c *conns) observeSome(networks []swarmnet.VNI) ([]overlay.Object, error) {
+	var links []nl.Link
+	var r reading
+	for _, vni := range networks {
+		for i, name := range []string{overlay.BridgeName(vni), overlay.VXLANName(vni)} {
+			l, ok, err := c.fabric.Link(name)
+			if ok {
+				links, err = append(links, l), r.read(c.fabric, l.Index, i == 0, i == 1)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	found, _ := findDevices(links)
+	return c.addNetworks(nil, found, r)
+}
+
+// addNetworks adds the objects of the networks with these devices.
+func (c *conns) addNetworks(out []overlay.Object, found map[swarmnet.VNI]devices, r reading) ([]overlay.Object, error) {
+	inTunnel := c.inTunnel()
 	for vni, d := range found {
 		if d.haveV && d.vxlan.Master != 0 {
 			port, err := c.fabric.Port(d.vxlan.Index)
 			if err != nil {
-				return nil, stray, err
+				return nil, err
 			}
 			d.learns = port.Learning
 		}
@@ -108,57 +169,37 @@ func (c *conns) observe() (objects []overlay.Object, stray strays, err error) {
 				dev.Encrypted = inTunnel(d.vxlan)
 			}
 		}
-		objects = append(objects, dev)
+		out = append(out, dev)
 		if d.haveB {
-			if objects, err = c.observeBridge(objects, vni, d.bridge, routes); err != nil {
-				return nil, stray, err
-			}
+			out = r.addBridge(out, vni, d.bridge)
 		}
 		if d.haveV {
-			if objects, err = c.observeVXLAN(objects, vni, d.vxlan); err != nil {
-				return nil, stray, err
-			}
+			out = r.addVXLAN(out, vni, d.vxlan)
 		}
-	}
-	return objects, stray, nil
-}
-
-func (c *conns) observeBridge(out []overlay.Object, vni swarmnet.VNI, bridge nl.Link, routes []nl.Route) ([]overlay.Object, error) {
-	addrs, err := c.fabric.Addrs(bridge.Index)
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range addrs {
-		out = append(out, overlay.Object{Kind: overlay.KindAddr, VNI: vni, Prefix: p})
-	}
-	for _, r := range routes {
-		if r.Index == bridge.Index && !r.Via.IsValid() { // routes with a gateway belong to the mesh
-			out = append(out, overlay.Object{Kind: overlay.KindRoute, VNI: vni, Prefix: r.Dst})
-		}
-	}
-	neighs, err := c.fabric.Neighs(bridge.Index)
-	if err != nil {
-		return nil, err
-	}
-	for _, n := range neighs {
-		out = append(out, overlay.Object{Kind: overlay.KindNeighbour, VNI: vni, Addr: n.Addr, MAC: n.MAC})
 	}
 	return out, nil
 }
 
-func (c *conns) observeVXLAN(out []overlay.Object, vni swarmnet.VNI, vxlan nl.Link) ([]overlay.Object, error) {
-	neighs, err := c.fabric.Neighs(vxlan.Index)
-	if err != nil {
-		return nil, err
+func (r reading) addBridge(out []overlay.Object, vni swarmnet.VNI, bridge nl.Link) []overlay.Object {
+	for _, a := range r.addrs[bridge.Index] {
+		out = append(out, overlay.Object{Kind: overlay.KindAddr, VNI: vni, Prefix: a.Prefix})
 	}
-	for _, n := range neighs {
+	for _, route := range r.routes[bridge.Index] {
+		if !route.Via.IsValid() { // routes with a gateway belong to the mesh
+			out = append(out, overlay.Object{Kind: overlay.KindRoute, VNI: vni, Prefix: route.Dst})
+		}
+	}
+	for _, n := range r.neighs[bridge.Index] {
+		out = append(out, overlay.Object{Kind: overlay.KindNeighbour, VNI: vni, Addr: n.Addr, MAC: n.MAC})
+	}
+	return out
+}
+
+func (r reading) addVXLAN(out []overlay.Object, vni swarmnet.VNI, vxlan nl.Link) []overlay.Object {
+	for _, n := range r.neighs[vxlan.Index] {
 		out = append(out, overlay.Object{Kind: overlay.KindProxy, VNI: vni, Addr: n.Addr, MAC: n.MAC})
 	}
-	entries, err := c.fabric.FDB(vxlan.Index)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range entries {
+	for _, e := range r.fdb[vxlan.Index] {
 		switch {
 		case e.VTEP.IsValid():
 			out = append(out, overlay.Object{Kind: overlay.KindFDB, VNI: vni, MAC: e.MAC, VTEP: e.VTEP})
@@ -166,5 +207,5 @@ func (c *conns) observeVXLAN(out []overlay.Object, vni swarmnet.VNI, vxlan nl.Li
 			out = append(out, overlay.Object{Kind: overlay.KindPort, VNI: vni, MAC: e.MAC})
 		}
 	}
-	return out, nil
+	return out
 }
