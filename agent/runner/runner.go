@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/internal/secrets"
 )
 
@@ -79,10 +80,12 @@ func newRunner(all *Runners, id swarmnet.TaskID) *runner {
 func (r *runner) update(a Assignment, look bool) {
 	t, given := a.Task, secrets.For(a.Task.Task, a.Secrets)
 	r.mu.Lock()
-	sandbox := !r.have || !reflect.DeepEqual(r.want.Sandbox, t.Sandbox)
-	network := sandbox || !slices.EqualFunc(r.want.VIPs, t.VIPs, ingress.VIP.Equal) ||
-		!slices.Equal(r.want.Gone.Addrs, t.Gone.Addrs) || !r.want.Filter.Equal(t.Filter)
-	changed := network || r.dropped || r.fabric != a.Fabric || !reflect.DeepEqual(withoutNetwork(r.want), withoutNetwork(t))
+	differs := !r.have || !ordered.Copies(&r.want, &t) // the planner passes on the tasks that it has not computed again
+	sandbox := !r.have || differs && !reflect.DeepEqual(r.want.Sandbox, t.Sandbox)
+	network := sandbox || differs && (!slices.EqualFunc(r.want.VIPs, t.VIPs, ingress.VIP.Equal) ||
+		!slices.Equal(r.want.Gone.Addrs, t.Gone.Addrs) || !r.want.Filter.Equal(t.Filter))
+	changed := network || r.dropped || r.fabric != a.Fabric ||
+		differs && !reflect.DeepEqual(withoutNetwork(r.want), withoutNetwork(t))
 	changed = changed || r.secrets.Missing != given.Missing || r.secrets.Login != given.Login
 	r.secrets, r.node = given, a.Self
 	if sandbox {
