@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/reconcile"
 	"github.com/swarmnet/swarmnet/ingress"
@@ -24,20 +26,41 @@ func (a *Agent) applyFabric(ctx context.Context, d overlay.Desired) error {
 	if !a.parts.fabric.Looked().Before(began) {
 		a.fabricCost.Store(int64(time.Since(began)))
 	}
-	if remade {
-		a.runners.Refresh() // a bridge that was created again has lost its ports
-	}
+	a.refreshOn(remade)
 	if err != nil {
 		return err
 	}
 	a.fabricClean.Store(a.parts.fabric.Looked().UnixNano())
-	vnis := map[swarmnet.VNI]bool{}
-	for _, n := range d.Networks {
-		vnis[n.VNI] = true
+	if have := a.vnis.Load(); have == nil || !hasExactly(*have, d) {
+		vnis := make(map[swarmnet.VNI]bool, len(d.Networks))
+		for _, n := range d.Networks {
+			vnis[n.VNI] = true
+		}
+		a.vnis.Store(&vnis)
 	}
-	a.vnis.Store(&vnis)
 	a.firewall.Set(struct{}{}) // swarmnet0 exists from here on
 	return nil
+}
+
+// hasExactly reports whether vnis are the networks of d.
+func hasExactly(vnis map[swarmnet.VNI]bool, d overlay.Desired) bool {
+	lacks := func(n overlay.Network) bool { return !vnis[n.VNI] }
+	return len(vnis) == len(d.Networks) && !slices.ContainsFunc(d.Networks, lacks)
+}
+
+// refreshOn makes the sandboxes on some networks check their interfaces, because a bridge that was created again has
+// lost its ports.
+func (a *Agent) refreshOn(networks []swarmnet.VNI) {
+	if len(networks) == 0 {
+		return
+	}
+	on := func(i desired.Interface) bool { return slices.Contains(networks, i.VNI) }
+	c := kernelwatch.Change{Sandboxes: map[string]bool{}}
+	for _, id := range a.runners.IDs() {
+		c.Sandboxes[string(id)] = slices.ContainsFunc(a.runners.Wanted(id).Sandbox.Interfaces, on)
+	}
+	c.At = time.Now()
+	a.runners.KernelChanged(c)
 }
 
 func (a *Agent) applyMesh(ctx context.Context, m ingress.Mesh) error {
@@ -59,13 +82,20 @@ func (a *Agent) kernelChanged(c kernelwatch.Change) {
 		a.lookAgain.Store(true)
 		a.wakePlan()
 	}
-	if c.Node || c.Lost {
-		if c.At.UnixNano() > a.fabricClean.Load() {
+	all := c.Node || c.Lost
+	if (all || c.Tables || len(c.Networks) > 0) && c.At.UnixNano() > a.fabricClean.Load() {
+		if a.parts.dirty.named.Add(c); all {
 			a.parts.dirty.fabric.Set()
-			a.fabric.Kick()
 		}
+		a.fabric.Kick()
+	}
+	if all || len(c.Networks) > 0 {
 		a.parts.dirty.mesh.Set()
+	}
+	if all || c.Tables || len(c.Networks) > 0 {
 		a.mesh.Kick()
+	}
+	if all || c.Tables {
 		a.firewall.Kick()
 	}
 	a.runners.KernelChanged(c)
@@ -75,7 +105,7 @@ func (a *Agent) kernelChanged(c kernelwatch.Change) {
 // before anything uses it.
 func (a *Agent) keepVNIs(d overlay.Desired) {
 	have := a.vnis.Load()
-	if have == nil {
+	if have == nil || hasExactly(*have, d) {
 		return
 	}
 	kept := map[swarmnet.VNI]bool{}

@@ -84,9 +84,9 @@ type fakeFabric struct{ *host }
 func (f fakeFabric) UnderlayMTU() (int, error) { return 1500, nil }
 
 func (f fakeFabric) ReportedRoutes() ([]netip.Prefix, error) { return nil, nil }
-func (f fakeFabric) Reconcile(_ context.Context, d overlay.Desired) (bool, error) {
+func (f fakeFabric) Reconcile(_ context.Context, d overlay.Desired) ([]swarmnet.VNI, error) {
 	f.do("", func() { f.fabric = d })
-	return false, nil
+	return nil, nil
 }
 func (f fakeFabric) Looked() time.Time            { return time.Time{} }
 func (f fakeFabric) Remove(context.Context) error { f.do("remove fabric", func() {}); return nil }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/driver/cni"
@@ -40,7 +41,7 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 	dirty, clocks := newDirtyFlags(watch), &nft.Clocks{}
 	fabric := okernel.New(okernel.Config{
 		NetnsDir: cfg.netnsDir(), SysctlRecord: cfg.sysctlFile(), Dirty: dirty.fabric.Take, Clocks: clocks,
-		PrivateKey: keys.private, Logger: cfg.Logger,
+		Events: dirty.named.Take, PrivateKey: keys.private, Logger: cfg.Logger,
 	})
 	boxes := sandbox.New(sandbox.Config{NetnsDir: cfg.netnsDir(), FabricNS: fabric.Path(), Logger: cfg.Logger})
 	watch.Sandboxes = boxes
@@ -74,14 +75,16 @@ type kernelFabric struct {
 
 func (f kernelFabric) UnderlayMTU() (int, error) { return f.Fabric.UnderlayMTU(f.vtep) }
 
-func (f kernelFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade bool, err error) {
+func (f kernelFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade []swarmnet.VNI, err error) {
 	if d.VTEP.BitLen() == f.vtep.BitLen() { // behind NAT, the managers only know the public address
 		d.VTEP = f.vtep
 	}
 	ops, err := f.Fabric.Reconcile(ctx, d)
 	for _, op := range ops {
 		f.log.Debug("fabric", "op", op)
-		remade = remade || op.Kind == overlay.KindDevices && !op.Remove
+		if op.Kind == overlay.KindDevices && !op.Remove {
+			remade = append(remade, op.VNI)
+		}
 	}
 	return remade, err
 }

@@ -59,7 +59,7 @@ type mortalFabric struct {
 	l *life
 }
 
-func (m mortalFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade bool, err error) {
+func (m mortalFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade []swarmnet.VNI, err error) {
 	err = m.l.change(func() (err error) { remade, err = m.fabric.Reconcile(ctx, d); return err })
 	return remade, err
 }

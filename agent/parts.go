@@ -37,7 +37,10 @@ type parts struct {
 }
 
 // dirtyFlags are set if the fabric or the mesh may have changed in the kernel.
-type dirtyFlags struct{ fabric, mesh *kernelwatch.DirtyFlag }
+type dirtyFlags struct {
+	fabric, mesh *kernelwatch.DirtyFlag
+	named        kernelwatch.Named // in place of fabric, if the events name their part
+}
 
 func newDirtyFlags(w kernelwatch.Source) *dirtyFlags {
 	return &dirtyFlags{fabric: kernelwatch.NewDirtyFlag(w.Hears), mesh: kernelwatch.NewDirtyFlag(w.Hears)}
@@ -48,8 +51,8 @@ type fabric interface {
 	UnderlayMTU() (int, error)
 	// ReportedRoutes returns the host's routes in the form that is reported to the managers.
 	ReportedRoutes() ([]netip.Prefix, error)
-	// Reconcile applies d. remade is true if it created devices to which sandboxes are attached, perhaps again.
-	Reconcile(ctx context.Context, d overlay.Desired) (remade bool, err error)
+	// Reconcile applies d. remade are the networks whose devices it has created, perhaps again.
+	Reconcile(ctx context.Context, d overlay.Desired) (remade []swarmnet.VNI, err error)
 	// Looked returns the time when the networks were last read. If the pass had no error, the kernel's state was
 	// correct then.
 	Looked() time.Time

@@ -70,12 +70,16 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	if !ok {
 		return due
 	}
-	look = a.take(r) || look
+	changed, renewed := a.take(r)
+	look = look || renewed
+	changed = changed || look
 	if look {
 		a.followContainerd(ctx, tasks)
 	}
 	if look && a.inCluster() {
 		a.followRoutes()
+	}
+	if changed && a.inCluster() {
 		a.rotateKey(r)
 	}
 	a.bridgeTasks(r)
@@ -83,6 +87,8 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	var present []swarmnet.TaskID
 	if look && r.Live {
 		present = a.present()
+	} else if changed {
+		present = a.runners.IDs()
 	}
 	own, due := a.own()
 	if a.idle(own) {
@@ -107,12 +113,14 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	a.departures.Step(reading, time.Now())
 	a.hangUp(ctx, tasks, reading)
 	a.assign(ctx, tasks, set, want, look)
-	if look && r.Live {
+	if changed && r.Live {
 		a.prune(ctx, tasks, present, want)
+		a.rejoin(ctx, tasks, set, want.Tasks)
+	}
+	if look && r.Live {
 		a.PruneParents(ctx)
 		a.pruneAttachments(ctx, tasks)
 		a.releaseOrphans(ctx, tasks, r.Set)
-		a.rejoin(ctx, tasks, set, want.Tasks)
 	}
 	vnis := a.vnis.Load()
 	if vnis == nil || want.Mesh.VNI != 0 && !(*vnis)[want.Mesh.VNI] || want.Mesh.Twin && !(*vnis)[overlay.TwinVNI] {
@@ -142,19 +150,22 @@ func (a *Agent) underlayMTU(look bool) int {
 	return a.mtu
 }
 
-// take stores a new assignment set and configures the gossip with it. It reports whether anything has changed.
-func (a *Agent) take(r session.Reading) bool {
+// take stores a new assignment set and configures the gossip with it. changed is set if anything has changed, and
+// renewed if the set does not continue the last one: it is of another session or cluster.
+func (a *Agent) take(r session.Reading) (changed, renewed bool) {
 	epoch := r.Epoch
 	if epoch == 0 { // no manager yet: use the epoch of the last start, whose gossip rows are better than none
 		epoch = r.Set.Nodes[r.Set.Self].Epoch
 	}
 	a.mu.Lock()
-	changed := a.live != r.Live || a.epoch != epoch || a.set.Revision != r.Set.Revision || a.set.Cluster.ID != r.Set.Cluster.ID || a.set.Cluster.Epoch != r.Set.Cluster.Epoch
+	was, is := a.set.Cluster, r.Set.Cluster
+	renewed = a.live != r.Live || a.epoch != epoch || was.ID != is.ID || was.Epoch != is.Epoch
+	changed = renewed || a.set.Revision != r.Set.Revision
 	a.dropAcks(r)
 	a.set, a.epoch, a.live = r.Set, epoch, r.Live
 	a.mu.Unlock()
 	if !changed || !a.inCluster() {
-		return changed
+		return changed, renewed
 	}
 	select {
 	case a.leases.wake <- struct{}{}:
@@ -176,5 +187,5 @@ func (a *Agent) take(r session.Reading) bool {
 	}
 	a.describeAtLevel(r.Set)
 	a.cfg.OnSet(r.Set)
-	return true
+	return true, renewed
 }

@@ -1,7 +1,6 @@
 package kernelwatch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -40,7 +39,11 @@ func (w *Kernel) Watch(ctx context.Context, heard func(Change)) error {
 	defer cancel()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	host := func(e nl.Event) { heard(Change{At: time.Now(), Node: true, Links: e.Link, Lost: e.Lost}) }
+	host := func(e nl.Event) {
+		if !e.Renumbered {
+			heard(Change{At: time.Now(), Node: !e.Table, Tables: e.Table, Links: e.Link, Lost: e.Lost})
+		}
+	}
 	links, err := nl.ListenLinks("", nl.Listen{})
 	if err != nil {
 		return err
@@ -112,18 +115,21 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	stop = func() { cancel(); wg.Wait() }
-	where, ports := &numbers{fabric: w.Fabric, crypt: w.Crypt, boxes: w.Sandboxes}, &owners{fabric: w.Fabric}
+	where := &numbers{fabric: w.Fabric, crypt: w.Crypt, boxes: w.Sandboxes, by: map[int]string{}}
+	links := &devices{fabric: w.Fabric, by: map[int]device{}}
 	fn := func(e nl.Event) {
 		c := Change{At: time.Now(), Lost: e.Lost}
 		switch {
+		case e.Lost:
+			where.forgetAll()
+			links.forgetAll()
 		case e.Renumbered:
-			where.forget()
+			if e.NSID == nl.Here {
+				where.forget(e.Number)
+			}
 			return
 		case e.NSID == nl.Here:
-			c.Node = true
-			if name := ports.of(e); name != "" {
-				c.Sandboxes = map[string]bool{name: true}
-			}
+			links.classify(e, &c)
 		default:
 			name, known := where.name(e.NSID)
 			if !known {
@@ -135,16 +141,16 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 		}
 		heard(c)
 	}
-	links, err := nl.ListenLinks(w.Fabric, nl.Listen{Peers: true, Neighbours: true})
+	events, err := nl.ListenLinks(w.Fabric, nl.Listen{Peers: true, Neighbours: true})
 	if err != nil {
 		return stop, err
 	}
 	tables, err := nl.ListenTables(w.Fabric, nl.Listen{Peers: true})
 	if err != nil {
-		links.Close()
+		events.Close()
 		return stop, err
 	}
-	w.follow(ctx, &wg, links, fn)
+	w.follow(ctx, &wg, events, fn)
 	w.follow(ctx, &wg, tables, fn)
 	return stop, nil
 }
@@ -156,33 +162,34 @@ type numbers struct {
 	boxes  *sandbox.Sandboxes
 
 	mu sync.Mutex
-	by map[int]string // nil: must be read; an empty name means that it is not a sandbox
+	by map[int]string // an empty name means that it is not a sandbox
 }
 
-func (n *numbers) forget() {
+func (n *numbers) forget(id int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.by = nil
+	delete(n.by, id)
+}
+
+func (n *numbers) forgetAll() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	clear(n.by)
 }
 
 func (n *numbers) name(id int) (string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.by == nil {
-		n.by = map[int]string{}
-		n.read()
+	if _, known := n.by[id]; !known {
+		n.by[id] = "" // if it is not found, do not search for it again
+		n.search(id)
 	}
-	name, known := n.by[id]
-	if !known {
-		n.read() // a sandbox gets its number with its first interface
-		if name, known = n.by[id]; !known {
-			n.by[id] = "" // not a sandbox: do not search for it again
-		}
-	}
-	return name, name != ""
+	return n.by[id], n.by[id] != ""
 }
 
-func (n *numbers) read() {
+// search asks for the numbers of namespaces until it has found one. It begins with the sandboxes that have none yet. The
+// others may have a new namespace.
+func (n *numbers) search(wanted int) {
 	c, err := nl.Open(n.fabric)
 	if err != nil {
 		return
@@ -191,61 +198,22 @@ func (n *numbers) read() {
 	if id, ok := c.NSID(n.crypt); ok {
 		n.by[id] = n.crypt
 	}
-	names, err := n.boxes.List()
-	if err != nil {
-		return
+	names, _ := n.boxes.List()
+	numbered := make(map[string]bool, len(n.by))
+	for _, name := range n.by {
+		numbered[name] = true
 	}
-	for _, name := range names {
-		if id, ok := c.NSID(n.boxes.Path(name)); ok {
-			n.by[id] = name
+	for _, again := range []bool{false, true} {
+		for _, name := range names {
+			if n.by[wanted] != "" {
+				return
+			}
+			if numbered[name] != again {
+				continue
+			}
+			if id, ok := c.NSID(n.boxes.Path(name)); ok {
+				n.by[id] = name
+			}
 		}
 	}
-}
-
-// owners maps ports in the fabric to sandboxes. It is needed because events of bridges about their ports and entries
-// do not contain the ports' aliases.
-type owners struct {
-	fabric string
-
-	mu sync.Mutex
-	by map[int]string // sandbox by interface index; empty: none
-}
-
-// of returns the sandbox of an event in the fabric, or an empty string.
-func (o *owners) of(e nl.Event) string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	name := sandbox.OwnerOfPort(e.Alias)
-	known, asked := o.by[e.Index]
-	switch {
-	case e.Index == 0:
-		return ""
-	case e.Gone:
-		delete(o.by, e.Index)
-		return cmp.Or(name, known)
-	case name != "":
-	case asked && (known != "" || !e.Link): // a port is created first and gets its alias later
-		name = known
-	default:
-		name = o.ask(e.Index)
-	}
-	if o.by == nil {
-		o.by = map[int]string{}
-	}
-	o.by[e.Index] = name
-	return name
-}
-
-// ask reads the alias of the port.
-func (o *owners) ask(index int) string {
-	c, err := nl.Open(o.fabric)
-	if err != nil {
-		return ""
-	}
-	defer c.Close()
-	l, err := c.LinkByIndex(index)
-	if err != nil {
-		return ""
-	}
-	return sandbox.OwnerOfPort(l.Alias)
 }

@@ -5,8 +5,11 @@ package kernelwatch
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
+
+	"github.com/swarmnet/swarmnet"
 )
 
 const (
@@ -32,26 +35,35 @@ type Source interface {
 
 // Change lists the parts of the kernel state that may have changed.
 type Change struct {
-	At        time.Time       // time of the last event
-	Node      bool            // the fabric or the host
-	Links     bool            // an interface of the host, perhaps the underlay's
-	Sandboxes map[string]bool // these sandboxes or their ports, by name
-	Lost      bool            // anything: events were lost
+	At        time.Time             // time of the last event
+	Node      bool                  // anything in the fabric or on the host
+	Tables    bool                  // only our tables there
+	Networks  map[swarmnet.VNI]bool // only the devices of these networks, and their objects
+	Links     bool                  // an interface of the host, perhaps the underlay's
+	Sandboxes map[string]bool       // these sandboxes or their ports, by name
+	Lost      bool                  // anything: events were lost
 }
 
 // add merges d into c.
 func (c *Change) add(d Change) {
 	c.At = d.At
 	c.Node, c.Links, c.Lost = c.Node || d.Node, c.Links || d.Links, c.Lost || d.Lost
-	for name := range d.Sandboxes {
-		if c.Sandboxes == nil {
-			c.Sandboxes = map[string]bool{}
-		}
-		c.Sandboxes[name] = true
-	}
+	c.Tables = c.Tables || d.Tables
+	c.Networks, c.Sandboxes = union(c.Networks, d.Networks), union(c.Sandboxes, d.Sandboxes)
 }
 
-func (c Change) none() bool { return !c.Node && !c.Links && !c.Lost && len(c.Sandboxes) == 0 }
+// union adds the keys of b to a, which may be nil.
+func union[K comparable](a, b map[K]bool) map[K]bool {
+	if a == nil {
+		return maps.Clone(b)
+	}
+	maps.Copy(a, b)
+	return a
+}
+
+func (c Change) none() bool {
+	return !c.Node && !c.Tables && !c.Links && !c.Lost && len(c.Networks)+len(c.Sandboxes) == 0
+}
 
 // Follow calls handle soon after a change in the kernel, until ctx ends. cost returns the duration of a pass over the
 // kernel, which determines the time between two calls.
