@@ -32,7 +32,8 @@ type growthCase struct {
 }
 
 var growthCases = []growthCase{
-	// networks
+	{"networks", "services", 40, growNetworks},
+	{"fabric", "networks", 50, growFabric},
 
 	{"managers", "services", 200, changeOnManager},
 

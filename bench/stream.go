@@ -44,6 +44,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"filter":  filterConnections,
 	"compare": compareWithSwarm,
 	"passes":  stayStill,
+	"look":    lookAtFabric,
 
 	"tunnel":    handTunnel,
 	"wireguard": serveTunnel,
