@@ -63,6 +63,8 @@ func (r *report) event(e event) {
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
+	case "run":
+		r.output[t] = nil // it is named if it never ends, also without output
 	case "output":
 		if !strings.HasPrefix(e.Output, "=== ") {
 			r.output[t] = append(r.output[t], e.Output)
@@ -87,6 +89,9 @@ func (r *report) testEnded(e event, output string) {
 		}
 	case "fail":
 		r.failed++
+		if !strings.Contains(output, "--- FAIL") { // its process was killed
+			fmt.Fprintf(r.out, "--- NOT ENDED: %s\n", e.Test)
+		}
 		fmt.Fprint(r.out, output)
 	case "skip":
 		r.skip(e.Test, output)

@@ -10,13 +10,14 @@ import (
 
 const sample = `package sample
 
-import "testing"
+import ("syscall"; "testing")
 
 func TestPasses(t *testing.T)   { t.Log("chatter") }
 func TestFails(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Error("the cause") }) }
 func TestLong(t *testing.T)     { t.Skip("long: -short leaves it out") }
 func TestUnlisted(t *testing.T) { t.Skip("no frobnicator") }
 func TestPanics(t *testing.T)   { go panic("the trace"); select {} }
+func TestVanishes(t *testing.T) { syscall.Kill(syscall.Getpid(), syscall.SIGKILL); select {} }
 `
 
 // The input comes from the go command, so that a change of its format shows.
@@ -38,6 +39,7 @@ func TestReport(t *testing.T) {
 		{run: "Passes|Long", strict: true, want: "1 passed, 0 failed, 1 skipped"},
 		{run: "Passes|Fails", want: "the cause", err: "failed"},
 		{run: "Passes|Panics", want: "the trace", err: "failed"},
+		{run: "Passes|Vanishes", want: "NOT ENDED: TestVanishes", err: "failed"},
 		{run: "Unlisted", want: "no frobnicator"},
 		{run: "Unlisted", strict: true, want: "TestUnlisted", err: "skips.go"},
 		{run: "Unlisted", plain: true, strict: true, want: "skipped: TestUnlisted", err: "skips.go"},
