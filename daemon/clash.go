@@ -2,10 +2,13 @@ package daemon
 
 import (
 	"maps"
+	"math"
+	"net/netip"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/ipam"
 )
 
@@ -24,4 +27,26 @@ func clashes(set swarmnet.AssignmentSet, running RunningFacts) ([]ipam.Clash, in
 	self.Description.Routes = routes
 	nodes := slices.DeleteFunc(slices.Clone(running.Nodes), func(n swarmnet.Node) bool { return n.ID == set.Self })
 	return ipam.Clashes(networks, slices.Values(append(nodes, self))), len(networks), nil
+}
+
+// ingressUse counts the IPv4 addresses that nodes and tasks hold on the ingress network.
+func ingressUse(set swarmnet.AssignmentSet) doctor.Use {
+	ingress, ok := set.IngressNetwork()
+	if !ok {
+		return doctor.Use{}
+	}
+	var held []netip.Addr
+	hold := func(addrs []netip.Prefix) {
+		for _, p := range addrs {
+			held = append(held, p.Addr())
+		}
+	}
+	for _, n := range set.Nodes {
+		hold(n.Ingress)
+	}
+	for _, e := range set.Endpoints { // those of other networks lie in other subnets
+		hold(e.Addrs)
+	}
+	used, free := ipam.Usage(ingress.Subnets[0], held)
+	return doctor.Use{Used: int(used), Limit: int(min(used+free, math.MaxInt32))}
 }

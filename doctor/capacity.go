@@ -8,7 +8,7 @@ import (
 // Use is the number of some objects of the kernel, and the most that there can be. Limit is 0 if it is unknown.
 type Use struct{ Used, Limit int }
 
-// Capacity has the limits of the kernel that tasks and nodes use up, besides Conntrack.
+// Capacity has the limits that tasks and nodes use up, besides Conntrack.
 type Capacity struct {
 	// ARP and NDP are the neighbour entries of all namespaces. Permanent entries do not count.
 	ARP, NDP Use
@@ -18,6 +18,8 @@ type Capacity struct {
 	PIDs, Threads Use
 	// BridgePorts are the ports of the fullest bridge in the fabric.
 	BridgePorts Use
+	// Ingress are the IPv4 addresses of the ingress network. Each node needs one.
+	Ingress Use
 	// ReceiveBuffer is net.core.rmem_max in octets, or 0 if it is unknown.
 	ReceiveBuffer int
 }
@@ -54,6 +56,9 @@ func capacity(f Facts) (out []Finding) {
 		{c.Threads, "threads", "no task or thread starts", raise(c.Threads, "kernel.threads-max")},
 		{c.BridgePorts, "ports of a bridge", "no further sandbox of this node joins that network",
 			"the limit is fixed: use more nodes or more networks"},
+		{c.Ingress, "addresses of the network ingress", "a further node takes no part in the routing mesh",
+			"while no port is published, `swarmnet network rm ingress` and " +
+				"`swarmnet network create -d overlay --ingress --subnet 10.255.0.0/20 ingress`"},
 	} {
 		found := fmt.Sprintf("%d of %d %s", l.Used, l.Limit, l.what)
 		switch {

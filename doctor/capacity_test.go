@@ -15,6 +15,7 @@ func TestLimitsAreNamedBeforeTheyAreReached(t *testing.T) {
 		"kernel.pid_max=4194304":             {Capacity: Capacity{PIDs: Use{1900000, 2000000}}},
 		"kernel.threads-max=4000":            {Capacity: Capacity{Threads: near}},
 		"more nodes or more networks":        {Capacity: Capacity{BridgePorts: near}},
+		"--ingress --subnet":                 {Capacity: Capacity{Ingress: near}},
 		"nf_conntrack_max=503496":            {Nodes: nodes, Conntrack: Conntrack{Limit: 65536}},
 		"net.core.rmem_max=2097152":          {Nodes: nodes, Capacity: Capacity{ReceiveBuffer: 212992}},
 	} {

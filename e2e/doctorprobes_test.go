@@ -200,3 +200,12 @@ func TestE2ERefusalIsExplained(t *testing.T) {
 		t.Errorf("diff: %v", err)
 	}
 }
+
+// Each node needs an address of the network ingress, so its subnet bounds the cluster.
+func TestE2EDoctorWarnsOfAFullIngressNetwork(t *testing.T) {
+	t.Parallel()
+	c := managerWithWorkers(t, 0)
+	c.bash("n1", `swarmnet network rm ingress
+		swarmnet network create -d overlay --ingress --subnet 10.9.0.0/30 ingress`)
+	c.diagnoses("n1", 0, "capacity note 1 of 1 addresses of the network ingress .*--ingress --subnet 10.255.0.0/20")
+}
