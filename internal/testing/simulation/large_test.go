@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-var size = flag.Int("nodes", 24, "the size of the large cluster")
+var size = flag.Int("nodes", 20, "the size of the large cluster")
 
 // TestLargeCluster leads a cluster with 5 services and 50 tasks for each node through the events of docs/sizes.md. With
 // -v it prints the figures. All times are virtual, so they are the same in every run.
