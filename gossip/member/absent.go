@@ -20,10 +20,11 @@ const (
 	smallCluster = 16
 	// pingTick is the pause between two pings to a peer that is in doubt.
 	pingTick = 200 * time.Millisecond
-	// firstAnswer is the time in which a peer must answer after memberlist has called it dead.
-	firstAnswer = 2 * pingTick
-	// An answer keeps a peer alive for answerLasts. The pings begin again after answerPause.
-	answerLasts, answerPause = 3 * time.Second, 2 * time.Second
+	// A peer is dead after firstPings without an answer if memberlist has called it dead, and otherwise after
+	// laterPings. Pings are counted rather than time, because this node may be the slow one.
+	firstPings, laterPings = 2, 20
+	// answerPause is the time from an answer to the next ping.
+	answerPause = 2 * time.Second
 	// A dead peer gets a ping after deadPause, and at most deadPerTick of them get one at a time.
 	deadPause   = 4 * time.Second
 	deadPerTick = 4
@@ -31,8 +32,8 @@ const (
 
 // absence is the state of a listed peer that is no member for memberlist.
 type absence struct {
-	aliveUntil time.Time // zero if the peer is not alive
-	nextPing   time.Time
+	pingsLeft int // until a peer that is alive counts as dead
+	nextPing  time.Time
 }
 
 // large reports whether the cluster is not small. The caller holds mu.
@@ -45,7 +46,7 @@ func (m *Member) noteAbsent(id swarmnet.NodeID) {
 	signal(m.contact)
 	signal(m.pingsNeeded)
 	if m.alive(id) && m.large() {
-		*a = absence{aliveUntil: time.Now().Add(firstAnswer)}
+		*a = absence{pingsLeft: firstPings}
 		m.sendPing(id, gossip.Message{Ping: true})
 	} else if m.alive(id) {
 		m.setAlive(id, false)
@@ -77,13 +78,14 @@ func (m *Member) pingDue(now time.Time) (more bool) {
 	defer m.mu.Unlock()
 	dead := 0
 	for id, a := range m.absent {
-		alive := !a.aliveUntil.IsZero()
+		alive := m.alive(id)
 		switch {
-		case alive && !now.Before(a.aliveUntil):
-			*a = absence{nextPing: now.Add(deadPause)}
-			m.setAlive(id, false)
 		case now.Before(a.nextPing):
+		case alive && a.pingsLeft == 0:
+			a.nextPing = now.Add(deadPause)
+			m.setAlive(id, false)
 		case alive:
+			a.pingsLeft--
 			m.sendPing(id, gossip.Message{Ping: true})
 		case m.large() && dead < deadPerTick:
 			dead, a.nextPing = dead+1, now.Add(deadPause)
@@ -102,7 +104,7 @@ func (m *Member) takePing(msg gossip.Message) {
 		m.sendPing(msg.From, gossip.Message{Pong: true})
 	}
 	if a := m.absent[msg.From]; msg.Pong && a != nil {
-		*a = absence{aliveUntil: time.Now().Add(answerLasts), nextPing: time.Now().Add(answerPause)}
+		*a = absence{pingsLeft: laterPings, nextPing: time.Now().Add(answerPause)}
 		m.seen[msg.From] = &node{alive: m.alive(msg.From), addr: listedNode(m.peers[msg.From])}
 		m.setAlive(msg.From, true)
 		signal(m.pingsNeeded)

@@ -68,6 +68,12 @@ func gossipBugs() []Bug {
 		Test: Test{dir, "TestTheFollowedViewIsThePlainOne"},
 		Why:  "A node that learns a network misses the rows that came before.",
 	}, {
+		Name: "gossip-believe-the-returned", File: dir + "/member/absent.go",
+		Old:  "	if m.alive(id) && m.large() {",
+		New:  "	if false {",
+		Test: Test{"gossip/member", "TestAPeerIsAliveAsLongAsItAnswers"},
+		Why:  "Nodes that return from a partition make healthy nodes count as dead.",
+	}, {
 		Name: "gossip-one-witness", File: dir + "/member/delegate.go",
 		Old:  "= 3, 2, 4",
 		New:  "= 2, 2, 4",
