@@ -116,7 +116,8 @@ func (r *rounds) done(w ways, unanswered map[swarmnet.NodeID][]int) {
 }
 
 func findPeer(peers []pathmtu.Peer, n swarmnet.NodeID) (int, bool) {
-	return slices.BinarySearchFunc(peers, n, func(p pathmtu.Peer, n swarmnet.NodeID) int { return cmp.Compare(p.Node, n) })
+	byID := func(p pathmtu.Peer, n swarmnet.NodeID) int { return cmp.Compare(p.Node, n) }
+	return slices.BinarySearchFunc(peers, n, byID)
 }
 
 // inTurn returns up to n of the peers that follow last, going round, and advances last.

@@ -88,7 +88,8 @@ func (l *lab) globalService(ctx context.Context, nodes []string) (float64, error
 		if err != nil {
 			return 0, err
 		}
-		_, err = l.swarm(ctx, "service", "create", "--name", name, "--mode", "global", "--network", name, "--", "sleep", "1d")
+		_, err = l.swarm(ctx, "service", "create", "--name", name, "--mode", "global", "--network", name,
+			"--", "sleep", "1d")
 		if err != nil {
 			return 0, err
 		}

@@ -71,7 +71,8 @@ func capacity(f Facts) (out []Finding) {
 	}
 	nodes := len(f.Nodes)
 	if limit := f.Conntrack.Limit; limit > 0 && 2*vxlanFlows*nodes > limit {
-		found := fmt.Sprintf("VXLAN packets of %d nodes can take %d of %d conntrack entries", nodes, vxlanFlows*nodes, limit)
+		found := fmt.Sprintf("VXLAN packets of %d nodes can take %d of %d conntrack entries",
+			nodes, vxlanFlows*nodes, limit)
 		out = append(out, Finding{"capacity", Note, found,
 			raise(Use{Limit: vxlanFlows * nodes}, "net.netfilter.nf_conntrack_max")})
 	}

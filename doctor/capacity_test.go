@@ -25,7 +25,8 @@ func TestLimitsAreNamedBeforeTheyAreReached(t *testing.T) {
 	}
 	usual := Facts{Nodes: nodes[:50], Conntrack: Conntrack{Limit: 65536}}
 	usual.Capacity = Capacity{Inotify: Use{102, 128}, ReceiveBuffer: 212992}
-	if got := capacity(usual); len(got) != 1 || got[0] != (Finding{"capacity", OK, "102 of 128 inotify instances", ""}) {
+	want := Finding{"capacity", OK, "102 of 128 inotify instances", ""}
+	if got := capacity(usual); len(got) != 1 || got[0] != want {
 		t.Errorf("%+v", got)
 	}
 }

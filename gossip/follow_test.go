@@ -39,7 +39,8 @@ func TestTheFollowedViewIsThePlainOne(t *testing.T) {
 	ids, networks := []swarmnet.NodeID{"a", "b", "c"}, []swarmnet.NetworkID{"n1", "n2", "n3"}
 	endpoints := []swarmnet.EndpointID{"x", "y", "z"}
 	rapid.Check(t, func(t *rapid.T) {
-		tables, keys := map[swarmnet.NodeID]*Table{}, map[swarmnet.NodeID]ed25519.PublicKey{"a": nil, "b": nil, "c": nil}
+		tables := map[swarmnet.NodeID]*Table{}
+		keys := map[swarmnet.NodeID]ed25519.PublicKey{"a": nil, "b": nil, "c": nil}
 		for _, id := range ids {
 			anyKey := func(ed25519.PublicKey, []byte, []byte) bool { return true }
 			tables[id] = NewTable(Options{Self: id, Sign: checksum, Verify: anyKey})
@@ -50,7 +51,8 @@ func TestTheFollowedViewIsThePlainOne(t *testing.T) {
 		view, rows := here.View(nil), rowsByEndpoint{}
 		for range 60 {
 			id := rapid.SampledFrom(ids).Draw(t, "owner")
-			k := EndpointKey(rapid.SampledFrom(networks).Draw(t, "network"), rapid.SampledFrom(endpoints).Draw(t, "row"))
+			network := rapid.SampledFrom(networks).Draw(t, "network")
+			k := EndpointKey(network, rapid.SampledFrom(endpoints).Draw(t, "row"))
 			owner, generation, before := tables[id], here.Generation(), plainView(here, follows)
 			switch rapid.IntRange(0, 9).Draw(t, "what") {
 			case 0:
@@ -66,7 +68,8 @@ func TestTheFollowedViewIsThePlainOne(t *testing.T) {
 			case 3, 4:
 				owner.Delete(k)
 			default:
-				if err := owner.Put(k, EncodeEndpoint(EndpointState(rapid.IntRange(0, 3).Draw(t, "state")))); err != nil {
+				state := EndpointState(rapid.IntRange(0, 3).Draw(t, "state"))
+				if err := owner.Put(k, EncodeEndpoint(state)); err != nil {
 					t.Fatal(err)
 				}
 			}

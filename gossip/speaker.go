@@ -17,8 +17,8 @@ const (
 	// atOnce is how often between two ticks a node of a large cluster publishes without delay, and how often it relays
 	// so. More changes wait for the tick, so that they share signatures and messages.
 	atOnce = 2
-	// headTicks has a bit for each coming tick at which a new head is sent: the second, fourth and eighth. At the first,
-	// nodes would pull batches that are still on their way. At the last, a lost pull can be repeated.
+	// headTicks has a bit for each coming tick at which a new head is sent: the second, fourth and eighth. At the
+	// first, nodes would pull batches that are still on their way. At the last, a lost pull can be repeated.
 	headTicks = 1<<1 | 1<<3 | 1<<7
 	// greetings is the average number of nodes in a large cluster that greet a peer which appears.
 	greetings = 8

@@ -47,7 +47,8 @@ func spread(s *sim, owners, times int, pause, period time.Duration) (delays []ti
 	s.handled = func(to *simNode, m Message) {
 		row := had[s.index[to.id]*owners:]
 		for _, b := range m.Batches {
-			if o := s.index[b.Batch.Owner]; o < owners && b.Batch.Owner != to.id && b.Batch.To > first[o]+uint64(row[o]) {
+			o := s.index[b.Batch.Owner]
+			if o < owners && b.Batch.Owner != to.id && b.Batch.To > first[o]+uint64(row[o]) {
 				for ; first[o]+uint64(row[o]) < to.sp.Head(b.Batch.Owner).Seq; row[o]++ {
 					delays = append(delays, s.now-changedAt[o][row[o]])
 				}

@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"net"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -120,5 +119,5 @@ func (m *Member) sendPing(to swarmnet.NodeID, msg gossip.Message) {
 }
 
 func listedNode(p PeerInfo) memberlist.Node {
-	return memberlist.Node{Name: string(p.NodeID), Addr: net.IP(p.GossipAddr.Addr().AsSlice()), Port: p.GossipAddr.Port()}
+	return memberlist.Node{Name: string(p.NodeID), Addr: p.GossipAddr.Addr().AsSlice(), Port: p.GossipAddr.Port()}
 }

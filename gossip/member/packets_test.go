@@ -22,7 +22,8 @@ func TestPacketsFitAndKeepOwnersTogether(t *testing.T) {
 				})
 			}
 		}
-		longest := gossip.Head{Version: gossip.Version{Epoch: math.MaxUint64, Start: math.MaxUint64}, Seq: math.MaxUint64}
+		const most = math.MaxUint64
+		longest := gossip.Head{Version: gossip.Version{Epoch: most, Start: most}, Seq: most}
 		for i := range rapid.IntRange(0, 30).Draw(t, "heads") {
 			m.Heads = append(m.Heads, gossip.OwnerHead{Owner: name(i), Head: longest})
 		}
