@@ -35,10 +35,12 @@ func idleDaemons(ctx context.Context, _ *lab, out io.Writer) error {
 		defer l.down()
 		g.Go(func() (err error) { rows[i], err = l.idle(ctx); return err })
 	}
+	var many row
+	g.Go(func() (err error) { many, err = idleWithTasks(ctx, programs[0]); return err })
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	all := rows[0]
+	all := append(slices.Clone(rows[0]), many)
 	for _, old := range rows[1:] {
 		for i, r := range rows[0] { // in order of size, so that a leader is compared with a leader
 			slices.Sort(r.s)
@@ -48,6 +50,43 @@ func idleDaemons(ctx context.Context, _ *lab, out io.Writer) error {
 	}
 	table(out, all...)
 	return nil
+}
+
+// busyTasks is the number of tasks on a node that has many.
+const busyTasks = 130
+
+// idleWithTasks measures an idle daemon that is the only node, and has many tasks in services of ten.
+func idleWithTasks(ctx context.Context, program string) (row, error) {
+	l, err := newLab(ctx, program, "idletasks", "--managers", "1")
+	if err != nil {
+		return row{}, err
+	}
+	defer l.down()
+	script := fmt.Sprintf(`swarmnet network create -d overlay idle
+		for i in $(seq %d); do
+			swarmnet service create --name idle$i --replicas 10 --network idle -- sleep 1d
+		done`, busyTasks/10)
+	if _, err := l.on(ctx, "n1", "sh", "-ec", script); err != nil {
+		return row{}, err
+	}
+	before, after, passed, err := l.watch(ctx, "n1")
+	cpu := 100 * (after["n1"].cpu - before["n1"].cpu) / passed
+	return row{fmt.Sprintf("a manager with %d tasks, of a core", busyTasks), "%", sample{cpu}}, err
+}
+
+// watch lets the daemons of some nodes settle, and reads them twice. passed is the time between, in seconds.
+func (l *lab) watch(ctx context.Context, nodes ...string) (before, after map[string]daemon, passed float64, err error) {
+	if err = sleep(ctx, idleSettle); err == nil {
+		before, err = l.daemons(ctx, nodes)
+	}
+	began := time.Now()
+	if err == nil {
+		err = sleep(ctx, idleFor)
+	}
+	if err == nil {
+		after, err = l.daemons(ctx, nodes)
+	}
+	return before, after, time.Since(began).Seconds(), err
 }
 
 func (l *lab) idle(ctx context.Context) ([]row, error) {
@@ -64,23 +103,11 @@ func (l *lab) idle(ctx context.Context) ([]row, error) {
 			return nil, err
 		}
 	}
-	if err := sleep(ctx, idleSettle); err != nil {
-		return nil, err
-	}
 	nodes := []string{"n1", "n2", "n3", "n4"}
-	before, err := l.daemons(ctx, nodes)
+	before, after, passed, err := l.watch(ctx, nodes...)
 	if err != nil {
 		return nil, err
 	}
-	began := time.Now()
-	if err := sleep(ctx, idleFor); err != nil {
-		return nil, err
-	}
-	after, err := l.daemons(ctx, nodes)
-	if err != nil {
-		return nil, err
-	}
-	passed := time.Since(began).Seconds()
 	var rows []row
 	for _, kind := range []struct {
 		name  string
