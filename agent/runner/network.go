@@ -39,7 +39,8 @@ type network struct {
 	stale       atomic.Bool // the sandbox or the fabric has changed since the last check
 	ensured     netWant     // the last state that was applied, at ensuredAt
 	ensuredAt   time.Time
-	quiet       bool           // the last pass changed nothing
+	updatedAt   time.Time      // the end of the last pass with another state
+	quiet       bool           // no pass has changed anything since the last check of everything
 	refusesNone bool           // the sandbox is known to refuse no addresses
 	filtered    *policy.Filter // the filter that the sandbox has, if filterKnown is set
 	filterKnown bool
@@ -101,7 +102,10 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	if !there {
 		n.restore(ctx, w.sandbox.Name)
 	}
-	full := n.stale.Swap(false) || !n.quiet || !n.cfg.Hears() || time.Since(n.ensuredAt) > fullLook || !intact
+	// After changes of our own, one check of everything is enough for all that follow within a short time.
+	age := time.Since(n.ensuredAt)
+	unchecked := !n.quiet && (n.ensured.change == w.change || age > n.cfg.Resync)
+	full := n.stale.Swap(false) || unchecked || !n.cfg.Hears() || age > fullLook || !intact
 	if !full && n.ensured.change == w.change {
 		if n.cfg.Balancer.Told() {
 			return nil
@@ -136,8 +140,12 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	if err := n.cfg.Balancer.VIPs(ctx, sandboxes.Path(w.sandbox.Name), w.vips); err != nil {
 		return err
 	}
-	n.ensured, n.quiet = w, len(p.Lines()) == 0
-	if !n.quiet { // the next events are caused by our own changes; the next pass finds all others
+	if n.ensured.change != w.change {
+		n.updatedAt = time.Now()
+	}
+	changed := len(p.Lines()) > 0
+	n.ensured, n.quiet = w, !changed && (full || n.quiet)
+	if changed { // the next events are caused by our own changes; the next pass finds all others
 		began = time.Now()
 	}
 	n.appliedAt.Store(began.UnixNano())

@@ -9,8 +9,8 @@ import (
 	"github.com/swarmnet/swarmnet/ingress"
 )
 
-// maxYield bounds the time for which the update of a sandbox waits for the starts of others.
-const maxYield = 10 * time.Second
+// updateEvery is the least time between two updates of a sandbox that are not urgent, while others start.
+const updateEvery = time.Second
 
 // slot waits for one of the few slots for expensive work.
 func slot(ctx context.Context, places chan struct{}) (release func(), err error) {
@@ -34,19 +34,18 @@ func (n *network) slot(ctx context.Context) (func(), error) {
 	return slot(ctx, n.all.updates)
 }
 
-// yield waits behind the queued starts until the update becomes urgent. Each started task is a new backend in every
-// sandbox of its network, so n starts would otherwise cause up to n² updates.
+// yield gathers the changes that closely follow an update, until one is urgent or the queued starts are over. Each
+// started task is a new backend in every sandbox of its network, so n starts would otherwise cause up to n² updates.
 func (n *network) yield(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, maxYield)
+	ctx, cancel := context.WithDeadline(ctx, n.updatedAt.Add(updateEvery))
 	defer cancel()
-	for !n.urgent() {
+	for ctx.Err() == nil && !n.urgent() {
 		select {
 		case <-n.news:
 		case n.all.starts <- struct{}{}:
 			<-n.all.starts
 			return
 		case <-ctx.Done():
-			return
 		}
 	}
 }
