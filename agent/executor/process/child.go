@@ -173,12 +173,14 @@ func hasVar(env []string, name string) bool {
 // daemonPID returns the process id of this process's only child in the daemon's pid namespace. It returns 0 if the
 // kernel does not reveal it (CONFIG_PROC_CHILDREN). tasks is /proc/self/task in the daemon's /proc.
 func daemonPID(tasks *os.Root) int {
-	names, err := fs.Glob(tasks.FS(), "*/children")
+	dir, err := tasks.Open(".")
 	if err != nil {
 		return 0
 	}
-	for _, name := range names {
-		b, err := fs.ReadFile(tasks.FS(), name)
+	defer dir.Close()
+	threads, _ := dir.Readdirnames(-1) // a pattern would look at every file of every thread
+	for _, thread := range threads {
+		b, err := tasks.ReadFile(thread + "/children")
 		if err != nil {
 			continue
 		}

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -89,8 +88,7 @@ func (s *shim) runContainer() error {
 	output := s.copyOutput(f)
 	s.running(k.PID)
 	s.mu.Unlock()
-	debug.FreeOSMemory()
-	debug.SetGCPercent(littleGarbage)
+	shrink()
 
 	go func() { <-s.stopped; k.Hurry() }()
 	k.Wait()

@@ -5,6 +5,7 @@ func (s *shim) hold() {
 	s.mu.Lock()
 	s.running(s.rec.ShimPID)
 	s.mu.Unlock()
+	shrink()
 	<-s.stopped
 	s.end(0, "")
 }

@@ -60,6 +60,12 @@ type shim struct {
 // littleGarbage is the GOGC of a shim. It allocates almost nothing, so a small heap is more important than speed.
 const littleGarbage = 20
 
+// shrink gives back the memory that the start of a shim has needed.
+func shrink() {
+	debug.FreeOSMemory()
+	debug.SetGCPercent(littleGarbage)
+}
+
 // ShimMain runs a shim. args are the arguments after ShimArg. The working directory must be that of the task. It
 // returns the exit status.
 func ShimMain(args []string) int {
@@ -84,11 +90,7 @@ func ShimMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "swarmnet shim: only the daemon starts a shim; use `swarmnet run` or `swarmnet service create`")
 		return 2
 	}
-	if ofContainer {
-		debug.SetGCPercent(400) // its start allocates much, once
-	} else {
-		debug.SetGCPercent(littleGarbage)
-	}
+	debug.SetGCPercent(400)                                    // until shrink: its start allocates much, once
 	if err := timerslack.Set(timerslack.Default); err != nil { // the workload must not inherit the daemon's value
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
@@ -172,7 +174,7 @@ func (s *shim) run() error {
 		s.end(code, err.Error())
 		return nil
 	}
-	debug.FreeOSMemory()
+	shrink()
 	status := s.reap()
 	s.killAll()
 	s.endAfter(output, exitCode(status), "")
