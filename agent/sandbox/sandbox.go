@@ -79,6 +79,7 @@ type Config struct {
 type Sandboxes struct {
 	cfg     Config
 	adopted sync.Map // names of the sandboxes with Spec.Adopted
+	sysctls sync.Map // *nl.SysctlFiles by name, from Ensure until Delete
 }
 
 // New returns a Sandboxes. It changes nothing yet.
@@ -107,7 +108,12 @@ func (s *Sandboxes) There(name string) (there, intact bool) {
 	if _, adopted := s.adopted.Load(name); adopted || s.readGiven(name) != nil {
 		settings = conntrack
 	}
-	ok, err := nl.SysctlsAre(h, settings)
+	files, kept := s.sysctls.Load(name)
+	if !kept {
+		files = &nl.SysctlFiles{}
+		defer files.(*nl.SysctlFiles).Close()
+	}
+	ok, err := files.(*nl.SysctlFiles).Are(h, settings)
 	return true, ok && err == nil
 }
 
@@ -156,6 +162,7 @@ func (s *Sandboxes) Ensure(ctx context.Context, spec Spec) error {
 		return fmt.Errorf("sandbox %s: %w", spec.Name, err)
 	}
 	defer w.close()
+	s.sysctls.LoadOrStore(spec.Name, &nl.SysctlFiles{})
 	if w.given = s.readGiven(spec.Name); w.given == nil && (spec.Administered || spec.Adopted) {
 		w.given = &given{}
 	}
@@ -186,6 +193,9 @@ func (s *Sandboxes) ensureNamespace(ctx context.Context, name string) (there boo
 func (s *Sandboxes) Delete(_ context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
+	}
+	if files, kept := s.sysctls.LoadAndDelete(name); kept {
+		files.(*nl.SysctlFiles).Close()
 	}
 	there, err := s.deleteInterfaces(name)
 	if _, adopted := s.adopted.LoadAndDelete(name); err == nil && (!there || adopted) { // an engine moves interfaces out

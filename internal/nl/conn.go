@@ -86,8 +86,10 @@ func (c *Conn) Sysctl(key, value string) error {
 // Sysctls sets several values, each a key and a value. Keys that this kernel does not have are skipped.
 func (c *Conn) Sysctls(list [][2]string) error {
 	return c.ns.Do(func() error {
+		dirs := sysctlDirs{}
+		defer dirs.close()
 		for _, s := range list {
-			have, err := readSysctl(s[0])
+			have, err := dirs.read(s[0])
 			if errors.Is(err, fs.ErrNotExist) || err == nil && have == s[1] {
 				continue
 			}
@@ -161,8 +163,13 @@ func (c *Conn) OtherSysctls(want [][2]string) (other [][2]string, err error) {
 // readSysctl reads a value in the namespace of the thread. It does not use package os, which would register each file
 // with epoll. That reports the file as readable at once and wakes a thread, dozens of times in each pass.
 func readSysctl(key string) (string, error) {
+	return readSysctlAt(unix.AT_FDCWD, "/proc/sys/"+key, key)
+}
+
+// readSysctlAt reads the value of key from the file with a name in a directory.
+func readSysctlAt(dir int, name, key string) (string, error) {
 	path := "/proc/sys/" + key
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	fd, err := unix.Openat(dir, name, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return "", &fs.PathError{Op: "open", Path: path, Err: err}
 	}
