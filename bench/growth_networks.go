@@ -48,8 +48,8 @@ func growNetworks(ctx context.Context, sizes []int) ([]series, error) {
 	return []series{one, idle}, nil
 }
 
-// addServices adds the services with the numbers from first to before end, each when the one before is up and a pause is
-// over. Without a pause it only waits for every eighth.
+// addServices adds the services with the numbers from first to before end, each when the one before is up and a
+// pause is over. Without a pause it only waits for every eighth.
 func (l *lab) addServices(ctx context.Context, first, end int, pause time.Duration) error {
 	const script = `for i in $(seq $1 $2); do
 		detach=; [ $3 = 0 ] && [ $((i % 8)) != 7 ] && detach=--detach
@@ -57,7 +57,8 @@ func (l *lab) addServices(ctx context.Context, first, end int, pause time.Durati
 		swarmnet service create $detach --name s$i --network net$i --publish $((10000 + i)):80 -- swarmnet whoami &&
 		sleep $3 || exit
 	done`
-	_, err := l.on(ctx, "n1", "sh", "-c", script, "sh", strconv.Itoa(first), strconv.Itoa(end-1), fmt.Sprint(pause.Seconds()))
+	from, to := strconv.Itoa(first), strconv.Itoa(end-1)
+	_, err := l.on(ctx, "n1", "sh", "-c", script, "sh", from, to, fmt.Sprint(pause.Seconds()))
 	return err
 }
 

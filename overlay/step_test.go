@@ -12,7 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// TestStepIsTheWholeDifference checks that the endpoints that Step removes do not change the Diff.
+// TestStepIsTheWholeDifference checks that what Step removes does not change the Diff.
 func TestStepIsTheWholeDifference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(label string, set swarmnet.AssignmentSet) Desired {
@@ -25,12 +25,16 @@ func TestStepIsTheWholeDifference(t *testing.T) {
 					Node: swarmnet.NodeID(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, label+" node")),
 					MAC:  swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}}}
 			}
+			if rapid.IntRange(0, 3).Draw(t, label+" networks") == 0 {
+				set.Networks = maps.Clone(set.Networks)
+				delete(set.Networks, "app")
+			}
 			return Compute(set, 1500, 0)
 		}
 		from, to := draw("from", twoNodes()), draw("to", twoNodes())
 		was, is, ok := Step(from, to)
 		if !ok {
-			t.Fatal("they differ in endpoints alone")
+			t.Fatal("they differ in endpoints and networks alone")
 		}
 		whole, part := lines(Diff(from.Objects(), to.Objects())), lines(Diff(was.Objects(), is.Objects()))
 		if !slices.Equal(whole, part) {

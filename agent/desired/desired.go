@@ -138,7 +138,10 @@ func tasksOf(
 		}
 	}
 	for id, t := range set.Tasks {
-		task := Task{Task: t, VIPs: vips[id], Endpoints: inOrder(t, endpoints[id]), Stack: local.Stacks[id], Lookup: lookupOrder(set, t), Expected: t.Ports}
+		task := Task{
+			Task: t, VIPs: vips[id], Endpoints: inOrder(t, endpoints[id]), Stack: local.Stacks[id],
+			Lookup: lookupOrder(set, t), Expected: t.Ports,
+		}
 		if v, ok := set.Services[t.Member]; ok {
 			task.Expected = append(slices.Clip(task.Expected), v.Ports...)
 		}

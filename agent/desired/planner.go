@@ -14,8 +14,8 @@ import (
 )
 
 // Planner returns the same as Compute for a sequence of states, but computes only the parts that differ (see package
-// changes). Only one goroutine may use it. The results share memory and must not be modified. The zero value is ready to
-// use.
+// changes). Only one goroutine may use it. The results share memory and must not be modified. The zero value is
+// ready to use.
 type Planner struct {
 	last  *changes.Step // nil: there is none yet
 	local Local
@@ -54,7 +54,8 @@ func (p *Planner) step(to *changes.Step, local Local) bool {
 		next.Overlay, ok1 = p.stepOverlay(to.Set, c)
 		next.Mesh, ok2 = ingress.SpliceMesh(next.Mesh,
 			ingress.ComputeMesh(was.Set, was.View), ingress.ComputeMesh(is.Set, is.View))
-		vips, ok3 = ingress.SpliceVIPs(vips, ingress.NetworkVIPs(was.Set, was.View), ingress.NetworkVIPs(is.Set, is.View))
+		vips, ok3 = ingress.SpliceVIPs(vips,
+			ingress.NetworkVIPs(was.Set, was.View), ingress.NetworkVIPs(is.Set, is.View))
 		if !ok1 || !ok2 || !ok3 {
 			return false
 		}

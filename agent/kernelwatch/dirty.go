@@ -10,8 +10,7 @@ import (
 )
 
 // DirtyFlag is set if a part of the kernel's state may have changed since it was last read. While it is clear,
-// differences are applied without reading that state first. Kernel events set it, including those of our own changes,
-// so that these are read again soon.
+// differences are applied without reading that state first. Kernel events set it.
 type DirtyFlag struct {
 	hears func() bool // whether kernel events are received
 	set   atomic.Bool
@@ -26,7 +25,8 @@ func (d *DirtyFlag) Set() { d.set.Store(true) }
 // Take returns the flag and clears it, because the caller reads the state next. Without kernel events it returns true.
 func (d *DirtyFlag) Take() bool { return d.set.Swap(false) || !d.hears() }
 
-// Named collects the changes that name their part of the fabric, until a pass takes them. The zero value is ready to use.
+// Named collects the changes that name their part of the fabric, until a pass takes them. They include our own, which
+// are thus read back soon. The zero value is ready to use.
 type Named struct {
 	mu       sync.Mutex
 	some     bool

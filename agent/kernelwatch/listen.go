@@ -187,8 +187,8 @@ func (n *numbers) name(id int) (string, bool) {
 	return n.by[id], n.by[id] != ""
 }
 
-// search asks for the numbers of namespaces until it has found one. It begins with the sandboxes that have none yet. The
-// others may have a new namespace.
+// search asks for the numbers of namespaces until it has found one. It begins with the sandboxes that have none yet.
+// The others may have a new namespace.
 func (n *numbers) search(wanted int) {
 	c, err := nl.Open(n.fabric)
 	if err != nil {

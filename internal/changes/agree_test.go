@@ -3,6 +3,7 @@ package changes_test
 import (
 	"fmt"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -139,17 +140,30 @@ func backAndForth(w *world, change func(*world)) func() {
 	f.follow(w)
 	other := w.next()
 	change(other)
+	share(&other.set.Nodes, w.set.Nodes)
+	share(&other.set.Services, w.set.Services)
+	share(&other.set.Endpoints, w.set.Endpoints)
+	if reflect.DeepEqual(other.view, w.view) {
+		other.view = w.view
+	}
 	return func() {
 		w, other = other, w
 		f.follow(w)
 	}
 }
 
+// share makes equal maps the same, as in a session's sets.
+func share[M any](m *M, with M) {
+	if reflect.DeepEqual(*m, with) {
+		*m = with
+	}
+}
+
 func TestAStepAllocatesLittleMoreInALargerCluster(t *testing.T) {
 	small, large := crowd(100), crowd(800)
 	for _, c := range smallChanges {
-		a, b := testing.AllocsPerRun(4, backAndForth(small, c.change)), testing.AllocsPerRun(4, backAndForth(large, c.change))
-		if b > 1.5*a {
+		a := testing.AllocsPerRun(4, backAndForth(small, c.change))
+		if b := testing.AllocsPerRun(4, backAndForth(large, c.change)); b > 1.5*a {
 			t.Errorf("%s: %v allocations among 100 nodes, %v among 800", c.name, a, b)
 		}
 	}
@@ -167,6 +181,18 @@ func BenchmarkStep(b *testing.B) {
 		})
 	}
 	run("from nothing", func() { new(follower).follow(w) })
+	b.Run("memory", func(b *testing.B) {
+		heap := func() float64 {
+			var m runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&m)
+			return float64(m.HeapAlloc)
+		}
+		before, f := heap(), new(follower)
+		f.follow(w)
+		b.ReportMetric((heap()-before)/1024, "KiB")
+		runtime.KeepAlive(f)
+	})
 	for _, c := range smallChanges {
 		run(c.name, backAndForth(w, c.change))
 	}

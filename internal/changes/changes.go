@@ -3,10 +3,10 @@
 // the two parts, and applies their difference to its last result. So a step costs a comparison of the states, and
 // otherwise only what has changed.
 //
-// This is one of the stages between the managers and a node's kernel. Each finds out what has changed and passes on only
-// that:
+// This is one of the stages between the managers and a node's kernel. Each finds out what has changed and passes on
+// only that:
 //
-//   - The managers' dispatcher sends a node the difference to its last set, and nothing if a change does not concern it.
+//   - The managers' dispatcher sends a node the difference to its last set, if there is any.
 //   - Log and Step.Since, in the agent: only the parts are computed again, for the desired state and for the names.
 //   - reconcile.Loop.Set: a desired state that has not changed causes no pass over the kernel.
 //   - agent/runner: a task that has not changed does not wake its runner.
@@ -157,11 +157,22 @@ func eachChanged[K, V comparable](a, b map[K]V, fn func(K)) {
 	if reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() {
 		return
 	}
-	for _, m := range []map[K]V{a, b} {
-		for k := range m {
-			if a[k] != b[k] {
-				fn(k)
-			}
+	kept := 0
+	for k, v := range b {
+		was, had := a[k]
+		if had {
+			kept++
+		}
+		if was != v {
+			fn(k)
+		}
+	}
+	if kept == len(a) {
+		return
+	}
+	for k, v := range a {
+		if b[k] != v {
+			fn(k)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package changes
 
 import (
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
@@ -184,8 +183,10 @@ func (s scope) addOwn(set swarmnet.AssignmentSet, list []swarmnet.EndpointID) {
 			near[set.Endpoints[id].Task] = true
 		}
 	}
-	for _, id := range slices.DeleteFunc(list, func(id swarmnet.EndpointID) bool { return !near[set.Endpoints[id].Task] }) {
-		s.own[id] = true
+	for _, id := range list {
+		if near[set.Endpoints[id].Task] {
+			s.own[id] = true
+		}
 	}
 }
 

@@ -63,8 +63,9 @@ func endpoint(i, network int, s swarmnet.ServiceID, node swarmnet.NodeID) swarmn
 	name, addr := fmt.Sprint("t", i), address(network, i+1)
 	ep := swarmnet.PeerEndpoint{TaskName: "name-" + name, Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
 	ep.Endpoint = swarmnet.Endpoint{
-		ID: swarmnet.EndpointID(fmt.Sprint(name, ".", network)), Network: networkID(network), Task: swarmnet.TaskID(name),
-		Service: s, Node: node, MAC: swarmnet.MACFor(addr.Addr()), Addrs: []netip.Prefix{addr}, DefaultRoute: true,
+		ID: swarmnet.EndpointID(fmt.Sprint(name, ".", network)), Network: networkID(network),
+		Task: swarmnet.TaskID(name), Service: s, Node: node, MAC: swarmnet.MACFor(addr.Addr()),
+		Addrs: []netip.Prefix{addr}, DefaultRoute: true,
 	}
 	return ep
 }
@@ -153,17 +154,21 @@ func (w *world) changeTask(i int) {
 	s, id := serviceID(i%someServices), endpoint(i, 0, "", "").Task
 	sandbox := i < 3
 	delete(w.set.Tasks, id)
-	maps.DeleteFunc(w.set.Endpoints, func(_ swarmnet.EndpointID, ep swarmnet.PeerEndpoint) bool { return ep.Task == id })
+	maps.DeleteFunc(w.set.Endpoints, func(_ swarmnet.EndpointID, ep swarmnet.PeerEndpoint) bool {
+		return ep.Task == id
+	})
 	if sandbox {
 		s = usually(w, "", s)
 	}
 	node, route := nodeID(w.IntN(someNodes)), usually(w, 0, 1)
-	desired := usually(w, swarmnet.DesireRunning, swarmnet.DesireReady, swarmnet.DesireDraining, swarmnet.DesireShutdown)
+	desired := usually(w,
+		swarmnet.DesireRunning, swarmnet.DesireReady, swarmnet.DesireDraining, swarmnet.DesireShutdown)
 	state := usually(w, swarmnet.TaskRunning, swarmnet.TaskStarting, swarmnet.TaskComplete)
 	for k := range usually(w, 1, 0, 2) {
 		ep := endpoint(i, (i+k)%someNetworks, s, node)
 		ep.Desired, ep.State, ep.DefaultRoute = desired, state, k == route
-		ep.Hostname, ep.Aliases = usually(w, "", "host", "HOST"), usually(w, nil, nil, []string{"cache"}, []string{"own"})
+		ep.Hostname = usually(w, "", "host", "HOST")
+		ep.Aliases = usually(w, nil, nil, []string{"cache"}, []string{"own"})
 		if ep.TaskName = usually(w, ep.TaskName, ep.TaskName, "twin"); sandbox && k > 0 {
 			ep.Service = ""
 		}
@@ -171,7 +176,8 @@ func (w *world) changeTask(i int) {
 	}
 	if t, here := w.set.Tasks[id]; here && sandbox {
 		t.Service, t.Member = "", s
-		t.Ports = []swarmnet.PortSpec{{Published: usually(w, uint16(9000+i), 8000), Target: 80, Mode: swarmnet.PublishHost}}
+		port := usually(w, uint16(9000+i), 8000)
+		t.Ports = []swarmnet.PortSpec{{Published: port, Target: 80, Mode: swarmnet.PublishHost}}
 		w.set.Tasks[id] = t
 	}
 }

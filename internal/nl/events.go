@@ -26,7 +26,7 @@ type Event struct {
 	// Name and Alias are those of the interface that changed.
 	Name, Alias string
 	// Index is the index of the interface that changed, or of the one with the changed address, route, setting,
-	// neighbour or FDB entry. It is 0 if there is none or if it is unknown. Master is its bridge, if the event names it.
+	// neighbour or FDB entry. It is 0 if there is none or if it is unknown. Master is its bridge, if known.
 	Index, Master int
 	// Link means that an interface has changed. Gone means that it no longer exists.
 	Link, Gone bool

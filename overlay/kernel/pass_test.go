@@ -1,0 +1,94 @@
+package kernel
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/plan"
+)
+
+// missing returns the changes that a new daemon would make.
+func (h *host) missing() []string {
+	h.site.t.Helper()
+	fresh := New(Config{HostNS: h.Path, NetnsDir: h.fabric.cfg.NetnsDir})
+	defer fresh.Close()
+	ctx, p := plan.Dry(context.Background())
+	if _, err := fresh.Reconcile(ctx, h.desired()); err != nil {
+		h.site.t.Fatal(err)
+	}
+	return p.Lines()
+}
+
+// Networks and endpoints come and go without a look at the fabric. The result is the same as with one.
+func TestKernelStepsLeaveNothingForALook(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2, 1, 2, 3)
+	const local = swarmnet.FirstLocalSwitch + 4
+	s.addNetwork(local, false)
+	for v, change := range map[swarmnet.VNI]func(*swarmnet.NetworkSpec){
+		3:     func(spec *swarmnet.NetworkSpec) { spec.Internal = true },
+		local: func(spec *swarmnet.NetworkSpec) { spec.Driver = swarmnet.DriverBridge },
+	} {
+		n := s.set.Networks[networkID(v)]
+		change(&n.Spec)
+		s.set.Networks[n.ID] = n
+	}
+	h := s.hosts[0]
+	h.fabric.cfg.Dirty = func() bool { return false }
+	h.reconcile()
+	r := rand.New(rand.NewPCG(1, 2))
+	for step := range 24 {
+		for range 2 {
+			v, on := []swarmnet.VNI{1, 2, 3, local}[r.IntN(4)], r.IntN(2)
+			id := swarmnet.EndpointID(fmt.Sprintf("box%d-%d", v, 5+on))
+			if _, there := s.set.Endpoints[id]; there {
+				delete(s.set.Endpoints, id)
+			} else {
+				s.hosts[on].addBox(v, byte(5+on))
+			}
+		}
+		h.withoutLook(func() { h.reconcile() })
+		if lines := h.missing(); len(lines) > 0 {
+			t.Fatalf("after step %d: %v", step, lines)
+		}
+	}
+}
+
+// withoutLook fails the test if fn looks at the whole fabric.
+func (h *host) withoutLook(fn func()) {
+	h.site.t.Helper()
+	looked := time.Now() // so that no regular look is due
+	h.fabric.looked = looked
+	if fn(); h.fabric.Looked() != looked {
+		h.site.t.Fatal("the whole fabric was read")
+	}
+}
+
+func TestKernelAnEventChecksItsNetwork(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2, 1, 2)
+	h := s.hosts[0]
+	h.addBox(1, 5)
+	h.addBox(2, 5)
+	remote := s.hosts[1].addBox(2, 6)
+	var named []swarmnet.VNI
+	h.fabric.cfg.Dirty = func() bool { return false }
+	h.fabric.cfg.Events = func() ([]swarmnet.VNI, bool) { return named, true }
+	h.reconcile()
+	named = []swarmnet.VNI{1, 2, 9, swarmnet.FirstVNI}
+	h.withoutLook(func() { h.reconcile() })
+
+	vxlan := h.inFabric().Link("vx-2").Index
+	h.inFabric().With(func(c *nl.Conn) error { return c.DelNeighs([]nl.Neigh{{Index: vxlan, Addr: remote.addr}}) })
+	named = []swarmnet.VNI{1}
+	h.withoutLook(func() { h.reconcile() })
+	named = []swarmnet.VNI{2}
+	if ops, lines := h.reconcile(), h.missing(); len(ops) != 1 || len(lines) > 0 {
+		t.Errorf("the pass does %v, and leaves %v", ops, lines)
+	}
+}
