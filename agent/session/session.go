@@ -78,7 +78,8 @@ type Session struct {
 	further []string      // addresses from Follow
 	given   []string      // configured addresses
 
-	saving sync.Mutex // held while the file is written
+	saving  sync.Mutex // held while the file is written
+	encoder encoder    // protected by saving
 }
 
 // New creates a session with the set on disk. It logs and ignores a damaged file, because the managers send the set
@@ -191,7 +192,7 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 		s.saving.Lock()
 		defer s.saving.Unlock()
 		began := time.Now()
-		err := save(s.cfg.Path, s.cfg.Key, s.Read().Set)
+		err := s.encoder.save(s.cfg.Path, s.cfg.Key, s.Read().Set)
 		took := time.Since(began)
 		if err == nil {
 			err = s.fsync(s.cfg.Path)

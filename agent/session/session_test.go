@@ -276,7 +276,7 @@ func TestSessionStartsFromDisk(t *testing.T) {
 
 func TestDamagedFileIsPassedOver(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "assignments")
-	if err := save(path, sealed.Key{}, set(5, "a")); err != nil {
+	if err := new(encoder).save(path, sealed.Key{}, set(5, "a")); err != nil {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)

@@ -32,12 +32,8 @@ const magicSealed = "swarmnet assignments 3\n"
 // save replaces the file of the last assignment set. After a crash of the daemon, the file contains either the old or
 // the new set completely. After a crash of the host, it contains the set of the last call of fsync, or is damaged
 // and ignored. It never has the contents of secrets.
-func save(path string, key sealed.Key, set swarmnet.AssignmentSet) error {
-	m := wire.AssignmentSetToProto(set)
-	for _, s := range m.GetSecrets() {
-		s.Versions = nil // the name stays, so that a task still waits for its login
-	}
-	body, err := proto.Marshal(m)
+func (e *encoder) save(path string, key sealed.Key, set swarmnet.AssignmentSet) error {
+	body, err := e.encode(set)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func FuzzFileIsSealedFromItsLevelOn(f *testing.F) {
 func TestTheFileHasNoContentOfASecret(t *testing.T) {
 	set, path := swarmnet.EmptyAssignmentSet(), filepath.Join(t.TempDir(), "assignments")
 	set.Secrets["s"] = swarmnet.Secret{ID: "s", Name: "db", Versions: []swarmnet.SecretVersion{{Data: []byte("a")}}}
-	if err := save(path, sealed.Key{1}, set); err != nil {
+	if err := new(encoder).save(path, sealed.Key{1}, set); err != nil {
 		t.Fatal(err)
 	}
 	got, err := Load(path, sealed.Key{1})

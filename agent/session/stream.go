@@ -238,7 +238,7 @@ func (s *Session) accept(set swarmnet.AssignmentSet) bool {
 	if (encrypts || changesPolicy(now.Set, set)) && s.cfg.Path != "" && !Older(set, now.Set) {
 		s.saving.Lock()
 		defer s.saving.Unlock()
-		if err := errors.Join(save(s.cfg.Path, s.cfg.Key, set), s.fsync(s.cfg.Path)); err != nil {
+		if err := errors.Join(s.encoder.save(s.cfg.Path, s.cfg.Key, set), s.fsync(s.cfg.Path)); err != nil {
 			s.cfg.Logger.Warn("cannot save the assignments", "err", errors.Join(err, os.RemoveAll(s.cfg.Path)))
 		}
 	}
