@@ -125,8 +125,10 @@ func attached(t swarmnet.Task, n swarmnet.NetworkID) bool {
 // compare them with the next ones.
 func Merge(cluster swarmnet.AssignmentSet, f Fragment) swarmnet.AssignmentSet {
 	out := cluster
-	out.Tasks = maps.Clone(cluster.Tasks)
-	maps.DeleteFunc(out.Tasks, func(_ swarmnet.TaskID, t swarmnet.Task) bool { return t.Standalone() })
+	if len(f.Tasks) > 0 || hasSandbox(cluster) {
+		out.Tasks = maps.Clone(cluster.Tasks)
+		maps.DeleteFunc(out.Tasks, func(_ swarmnet.TaskID, t swarmnet.Task) bool { return t.Standalone() })
+	}
 	if len(f.Networks) > 0 {
 		out.Networks = maps.Clone(cluster.Networks)
 		maps.Copy(out.Networks, f.Networks)
@@ -167,6 +169,15 @@ func Merge(cluster swarmnet.AssignmentSet, f Fragment) swarmnet.AssignmentSet {
 	}
 	routeTasks(out, f)
 	return out
+}
+
+func hasSandbox(set swarmnet.AssignmentSet) bool {
+	for _, t := range set.Tasks {
+		if t.Standalone() {
+			return true
+		}
+	}
+	return false
 }
 
 // routeTasks selects the default route of sandboxes on networks of the cluster. For other sandboxes, this was done
