@@ -89,10 +89,10 @@ func (a *Agent) kernelChanged(c kernelwatch.Change) {
 		}
 		a.fabric.Kick()
 	}
-	if all || len(c.Networks) > 0 {
+	if all || c.Routes {
 		a.parts.dirty.mesh.Set()
 	}
-	if all || c.Tables || len(c.Networks) > 0 {
+	if all || c.Tables || c.Routes {
 		a.mesh.Kick()
 	}
 	if all || c.Tables {

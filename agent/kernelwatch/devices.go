@@ -58,6 +58,7 @@ func (ds *devices) classify(e nl.Event, c *Change) {
 	for _, d := range concerned {
 		if vni, ok := d.network(); ok {
 			c.Networks = union(c.Networks, map[swarmnet.VNI]bool{vni: true})
+			c.Routes = !e.Neighbour // a device that goes down loses its routes without an event
 		} else if d.name != "" && !d.port() { // a device that is gone has an event with its name, too
 			c.Node = true
 		}

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/sandbox"
+	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/pulse"
 )
@@ -165,10 +167,11 @@ type numbers struct {
 	by map[int]string // an empty name means that it is not a sandbox
 }
 
+// forget forgets a number, and those that were not found.
 func (n *numbers) forget(id int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	delete(n.by, id)
+	maps.DeleteFunc(n.by, func(k int, name string) bool { return k == id || name == "" })
 }
 
 func (n *numbers) forgetAll() {
@@ -184,8 +187,11 @@ func (n *numbers) name(id int) (string, bool) {
 		n.by[id] = "" // if it is not found, do not search for it again
 		n.search(id)
 	}
-	return n.by[id], n.by[id] != ""
+	return n.by[id], n.by[id] != "" && n.by[id] != hostName
 }
+
+// hostName stands for the host's namespace. No sandbox can have this name.
+const hostName = "/"
 
 // search asks for the numbers of namespaces until it has found one. It begins with the sandboxes that have none yet.
 // The others may have a new namespace.
@@ -197,6 +203,12 @@ func (n *numbers) search(wanted int) {
 	defer c.Close()
 	if id, ok := c.NSID(n.crypt); ok {
 		n.by[id] = n.crypt
+	}
+	if host, err := netns.Current(); err == nil {
+		if id, ok := c.NSID(host.Path()); ok {
+			n.by[id] = hostName
+		}
+		host.Close()
 	}
 	names, _ := n.boxes.List()
 	numbered := make(map[string]bool, len(n.by))

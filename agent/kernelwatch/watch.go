@@ -39,6 +39,7 @@ type Change struct {
 	Node      bool                  // anything in the fabric or on the host
 	Tables    bool                  // only our tables there
 	Networks  map[swarmnet.VNI]bool // only the devices of these networks, and their objects
+	Routes    bool                  // with Networks: routes may have changed, too
 	Links     bool                  // an interface of the host, perhaps the underlay's
 	Sandboxes map[string]bool       // these sandboxes or their ports, by name
 	Lost      bool                  // anything: events were lost
@@ -48,7 +49,7 @@ type Change struct {
 func (c *Change) add(d Change) {
 	c.At = d.At
 	c.Node, c.Links, c.Lost = c.Node || d.Node, c.Links || d.Links, c.Lost || d.Lost
-	c.Tables = c.Tables || d.Tables
+	c.Tables, c.Routes = c.Tables || d.Tables, c.Routes || d.Routes
 	c.Networks, c.Sandboxes = union(c.Networks, d.Networks), union(c.Sandboxes, d.Sandboxes)
 }
 

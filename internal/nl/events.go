@@ -21,8 +21,8 @@ type Event struct {
 	// Renumbered means that a namespace has got or lost Number.
 	Renumbered bool
 	Number     int
-	// Table means that one of our nftables tables has changed.
-	Table bool
+	// Table means that one of our nftables tables has changed, and Neighbour that a neighbour or FDB entry has.
+	Table, Neighbour bool
 	// Name and Alias are those of the interface that changed.
 	Name, Alias string
 	// Index is the index of the interface that changed, or of the one with the changed address, route, setting,
@@ -221,7 +221,7 @@ func linkEvent(typ, flags uint16, body []byte) (ev Event, ok bool) {
 			return ev, false
 		}
 		ev.Index = int(int32(binary.NativeEndian.Uint32(body[4:])))
-		ev.Master = numberIn(body, unix.SizeofNdMsg, unix.NDA_MASTER)
+		ev.Neighbour, ev.Master = true, numberIn(body, unix.SizeofNdMsg, unix.NDA_MASTER)
 	case unix.RTM_NEWNSID, unix.RTM_DELNSID:
 		ev.Renumbered, ev.Number = true, numberIn(body, genericHeader, unix.NETNSA_NSID)
 	}

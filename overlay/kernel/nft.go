@@ -179,17 +179,17 @@ func (f *Fabric) ensureTables(ctx context.Context, c *conns, d overlay.Desired) 
 	return f.ensureTable(ctx, c.fabric.NS(), &f.fabricCache, fabricTable(d, c.uplinkIndex))
 }
 
-// checkTables restores the tables that were applied last, if another program has changed them.
-func (f *Fabric) checkTables(ctx context.Context, c *conns) (err error) {
-	check := func(ns *netns.Handle, cache *tableCache) {
-		if err == nil && cache.last.Name != "" {
-			err = f.ensureTable(ctx, ns, cache, cache.last)
-		}
+// tablesIntact reports whether no other program has changed any table since ours were applied.
+func (f *Fabric) tablesIntact(ctx context.Context, c *conns) bool {
+	intact := func(ns *netns.Handle, cache *tableCache) (ok bool) {
+		err := f.cfg.Clocks.With(ns, func(c *nft.Conn) (err error) {
+			_, ok, err = c.Change(ctx, &cache.memo, nil, nil)
+			return err
+		})
+		return ok && err == nil
 	}
-	check(c.host.NS(), &f.encryptedCache)
-	check(c.host.NS(), &f.hostCache)
-	check(c.fabric.NS(), &f.fabricCache)
-	return err
+	return intact(c.host.NS(), &f.hostCache) && intact(c.fabric.NS(), &f.fabricCache) &&
+		(f.encryptedCache.last.Name == "" || intact(c.host.NS(), &f.encryptedCache))
 }
 
 // ensureTable updates the table of a namespace. It reads the table only if another program has changed any.

@@ -41,10 +41,7 @@ func (f *Fabric) reconcileNetworks(ctx context.Context, d overlay.Desired) (ops 
 	if ok {
 		ops, err = f.step(ctx, d, was, is, heard)
 	}
-	if ok && err == nil && len(named) > 0 {
-		ok, err = f.intact(ctx, d, named)
-	}
-	if err = wrap(err); err == nil && !ok {
+	if err = wrap(err); err == nil && (!ok || heard && !f.intact(ctx, d, named)) {
 		var more []overlay.Op
 		more, err = f.look(ctx, d)
 		ops = append(ops, more...)
@@ -60,9 +57,10 @@ func (f *Fabric) reconcileNetworks(ctx context.Context, d overlay.Desired) (ops 
 func (f *Fabric) step(ctx context.Context, d, was, is overlay.Desired, heard bool) (ops []overlay.Op, err error) {
 	changed := len(was.Networks)+len(is.Networks) > 0
 	if !changed && !heard || time.Since(f.ensured) > ensureEvery {
-		if _, err := f.ensure(ctx, d, false); err != nil || !changed && !heard {
-			return nil, err
-		}
+		_, err = f.ensure(ctx, d, false)
+	}
+	if err != nil || !changed {
+		return nil, err
 	}
 	c, err := f.open(ctx)
 	if err != nil {
@@ -74,17 +72,14 @@ func (f *Fabric) step(ctx context.Context, d, was, is overlay.Desired, heard boo
 		if err = f.ensureTables(ctx, c, d); err == nil && wantsIPv6(is) {
 			err = forwardIPv6(c.host)
 		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	if err == nil && heard {
-		err = f.checkTables(ctx, c)
-	}
-	if err == nil && changed {
-		have := c.possible(was.Objects())
-		ops = overlay.Diff(have, c.possible(is.Objects()))
-		note(c.plan, ops)
-		err = c.perform(is, have, ops)
-	}
-	return ops, err
+	have := c.possible(was.Objects())
+	ops = overlay.Diff(have, c.possible(is.Objects()))
+	note(c.plan, ops)
+	return ops, c.perform(is, have, ops)
 }
 
 // perform applies the operations and announces addresses that have moved. d has at least their networks.
@@ -144,12 +139,12 @@ func (f *Fabric) look(ctx context.Context, d overlay.Desired) ([]overlay.Op, err
 	return done, nil
 }
 
-// intact reads some networks, and reports whether they are as d says. Our own changes cause most events, so they
-// usually are.
-func (f *Fabric) intact(ctx context.Context, d overlay.Desired, networks []swarmnet.VNI) (bool, error) {
+// intact reads some networks, and reports whether they and the tables are as d says. Our own changes cause most events,
+// so they usually are. After an error it returns false: a device may just have gone, and a look reports other errors.
+func (f *Fabric) intact(ctx context.Context, d overlay.Desired, networks []swarmnet.VNI) bool {
 	c, err := f.open(ctx)
 	if err != nil {
-		return false, err
+		return false
 	}
 	defer c.close()
 	all := d.Networks
@@ -159,15 +154,13 @@ func (f *Fabric) intact(ctx context.Context, d overlay.Desired, networks []swarm
 			d.Networks = append(d.Networks, n)
 		}
 	}
-	have, err := c.observeSome(networks)
-	if err != nil {
-		return false, nil // a device may just have gone, and the look at everything reports other errors
-	}
 	want := slices.DeleteFunc(d.Objects(), func(o overlay.Object) bool { return o.Kind == overlay.KindHostRoute })
-	if len(overlay.Diff(have, c.possible(want))) > 0 {
-		return false, nil
+	have, err := c.observeSome(networks)
+	if err != nil || len(overlay.Diff(have, c.possible(want))) > 0 {
+		return false
 	}
-	return nl.SysctlsAre(c.fabric.NS(), bridgeSysctls(d))
+	set, err := nl.SysctlsAre(c.fabric.NS(), bridgeSysctls(d))
+	return set && err == nil && f.tablesIntact(ctx, c)
 }
 
 // possible returns the objects that this kernel supports. Without IPv6, the IPv4 objects are still created.
