@@ -14,6 +14,7 @@ type Clocks struct {
 	by    map[uint64]*clock // by the cookie of the namespace
 	epoch uint64            // the last epoch that was assigned
 	kept  map[netns.ID]kept // open connections, one for each namespace
+	turns sync.Map          // a *sync.Mutex for each netns.ID of With
 }
 
 // clock is the state of one namespace. No other program has changed anything between two generations with the same

@@ -1,6 +1,7 @@
 package nft
 
 import (
+	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/netns"
@@ -19,11 +20,17 @@ type kept struct {
 
 // With calls fn with a connection to the namespace, and reuses an open one. An open connection may keep the namespace
 // alive for keepFor. So With is for namespaces that survive the daemon, not for those of sandboxes.
+//
+// Calls for one namespace take turns. Otherwise one would take the other's transaction for that of another program, and
+// both would read all their tables again.
 func (c *Clocks) With(ns *netns.Handle, fn func(*Conn) error) error {
 	id, err := ns.ID()
 	if err != nil {
 		return err
 	}
+	turn := c.turn(id)
+	turn.Lock()
+	defer turn.Unlock()
 	conn := c.take(id)
 	if conn == nil {
 		if conn, err = OpenWith(ns, c); err != nil {
@@ -36,6 +43,11 @@ func (c *Clocks) With(ns *netns.Handle, fn func(*Conn) error) error {
 	}
 	c.keep(id, conn)
 	return nil
+}
+
+func (c *Clocks) turn(id netns.ID) *sync.Mutex {
+	lock, _ := c.turns.LoadOrStore(id, new(sync.Mutex))
+	return lock.(*sync.Mutex)
 }
 
 func (c *Clocks) take(id netns.ID) *Conn {
