@@ -22,7 +22,8 @@ type joining struct {
 // rejoin makes running sandboxes join the service in their label, if that was removed and has been created again.
 func (a *Agent) rejoin(ctx context.Context, wg *sync.WaitGroup, set swarmnet.AssignmentSet, tasks []desired.Task) {
 	maps.DeleteFunc(a.rejoined, func(_ joining, at time.Time) bool { return time.Since(at) > rejoinPause })
-	for _, t := range tasks {
+	for i := range tasks {
+		t := &tasks[i] // a copy would be allocated for each task, because of the goroutine
 		if t.In() != "" || t.Desired != swarmnet.DesireRunning || t.Status.State.Terminal() || t.Stack.Lent {
 			continue
 		}

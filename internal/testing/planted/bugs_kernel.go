@@ -9,6 +9,18 @@ func kernelBugs() []Bug {
 		Test: Test{"internal/nl", "TestKernelAddressIsOwnAtOnce"},
 		Why:  "A sandbox's first IPv6 connection to itself ends after three seconds.",
 	}, {
+		Name: "fabric-steps-past-its-tables", File: "overlay/kernel/pass.go",
+		Old:  "if err = f.ensureTables(ctx, c, d); err == nil && wantsIPv6(is) {",
+		New:  "if wantsIPv6(is) {",
+		Test: Test{"overlay/kernel", "TestKernelStepsLeaveNothingForALook"},
+		Why:  "A new network takes VXLAN packets from any host until the next regular pass.",
+	}, {
+		Name: "fabric-ignores-named-networks", File: "overlay/kernel/pass.go",
+		Old:  "heard && !f.intact(ctx, d, named)",
+		New:  "heard && !f.intact(ctx, d, nil)",
+		Test: Test{"overlay/kernel", "TestKernelAnEventChecksItsNetwork"},
+		Why:  "An entry that somebody deleted is missing for half a minute.",
+	}, {
 		Name: "fabric-lets-through-what-is-under-way", File: "overlay/kernel/nft.go",
 		Old:  "		rule(nft.IIFIsNot(uplink), nft.OIFIsNot(uplink), nft.GotoChain(between.Name)),",
 		New:  "		rule(nft.CTNotNew(), nft.Accept()),\n		rule(nft.IIFIsNot(uplink), nft.OIFIsNot(uplink), nft.GotoChain(between.Name)),",
