@@ -31,7 +31,7 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
-.PHONY: test-oracles race-program release-program verify apidiff proto fmt clean
+.PHONY: test-large test-oracles race-program release-program verify apidiff proto fmt clean
 all: build
 
 include deploy/release.mk
@@ -73,6 +73,11 @@ SEEDED := ./gossip ./internal/testing/simulation ./agent ./agent/local ./agent/l
 test-seeds:
 	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
+
+# A thousand simulated nodes. They need 12 GiB of memory; NODES=250 needs 3.
+NODES ?= 1000
+test-large:
+	$(GO) test -count=1 -timeout 90m -v -run '^TestLargeCluster$$' ./internal/testing/simulation -nodes $(NODES)
 
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
 test-oracles:

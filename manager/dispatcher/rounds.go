@@ -16,7 +16,7 @@ import (
 const (
 	pausePerNode   = 4 * time.Millisecond
 	mostForNodes   = 300 * time.Millisecond
-	pausePerObject = 10 * time.Microsecond // some times what it takes to send one
+	pausePerObject = 5 * time.Microsecond // about twice what it takes to send one
 	mostPause      = 2 * time.Second
 )
 
@@ -35,7 +35,7 @@ func (c *Cost) Add(d wire.Delta, changed bool) {
 // managers have told the same share of their nodes.
 func (c Cost) Pause(nodes int) time.Duration {
 	forNodes := pausePerNode * time.Duration(nodes*c.deltas) / time.Duration(max(1, c.sessions))
-	return min(min(forNodes, mostForNodes)+pausePerObject*time.Duration(c.objects), mostPause)
+	return min(max(min(forNodes, mostForNodes), pausePerObject*time.Duration(c.objects)), mostPause)
 }
 
 // rounds has the newest round.
