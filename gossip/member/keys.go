@@ -26,12 +26,13 @@ import (
 // managers. A node never passes fetched keys on, because its list of peers is older and may contain a removed node.
 
 const (
-	fetchesAtOnce = 4
-	fetchPause    = time.Second // between two requests to one peer
-	fetchTimeout  = 2 * time.Second
-	otherKeysFor  = 3 * time.Second // a little more than a step of the managers
-	maxKeySet     = 4 << 10         // octets
-	keysProtocol  = "swarmnet-keys/1"
+	fetchesAtOnce   = 4
+	fetchPause      = time.Second // between two requests to one peer
+	fetchTimeout    = 2 * time.Second
+	otherKeysFor    = 3 * time.Second // a little more than a step of the managers
+	longestAskPause = 30 * time.Second
+	maxKeySet       = 4 << 10 // octets
+	keysProtocol    = "swarmnet-keys/1"
 )
 
 // keySet has the keys of a node. The first one encrypts. Its JSON form is the answer to a request for keys.
@@ -43,8 +44,12 @@ type keySet struct {
 func (s Settings) keySet() keySet { return keySet{s.ClusterEpoch, s.Keys} }
 
 func (k keySet) newerThan(old keySet) bool {
-	return len(k.Keys) > 0 &&
-		cmp.Or(cmp.Compare(k.ClusterEpoch, old.ClusterEpoch), cmp.Compare(k.Keys[0].ID, old.Keys[0].ID)) > 0
+	if len(k.Keys) == 0 {
+		return false
+	}
+	order := cmp.Or(cmp.Compare(k.ClusterEpoch, old.ClusterEpoch), cmp.Compare(k.Keys[0].ID, old.Keys[0].ID))
+	lastStep := len(k.Keys) == 1 && len(old.Keys) == 2 && old.Keys[1].ID < old.Keys[0].ID
+	return order > 0 || order == 0 && lastStep
 }
 
 // useKeys replaces the keys of memberlist. The caller holds mu.
@@ -73,6 +78,27 @@ func (m *Member) noteUnreadable(line string) {
 		default:
 		}
 	}
+}
+
+// awaitNextStep asks a peer for its keys after a pause, unless the keys have changed by then. A node that loses its
+// manager amid a replacement can read all messages, but soon no peer can read its own.
+func (m *Member) awaitNextStep(keys keySet, pause, nextPause time.Duration) {
+	time.AfterFunc(pause, func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.list == nil || !reflect.DeepEqual(m.keys, keys) {
+			return
+		}
+		p, ok := m.findPeer(func(p PeerInfo) bool { return m.alive(p.NodeID) })
+		if !ok {
+			p, _ = m.findPeer(func(PeerInfo) bool { return true })
+		}
+		select {
+		case m.unreadable <- p.GossipAddr.Addr():
+		default:
+		}
+		m.awaitNextStep(keys, nextPause, min(2*nextPause, longestAskPause))
+	})
 }
 
 // fetchKeys asks the peers that send unreadable messages for their keys, until ctx ends.

@@ -64,3 +64,35 @@ func TestKeysOfAStrangerAtAPeersAddressAreNotTaken(t *testing.T) {
 		}
 	})
 }
+
+// A node that loses its manager between two steps can read all messages, so none makes it fetch the keys.
+func TestANodeFinishesAReplacementWithoutAManager(t *testing.T) {
+	steps := [][]swarmnet.GossipKey{{key1, key2}, {key2, key1}, {key2}}
+	for last := range 2 {
+		virtually(t, 3, func(t *testing.T, w *world) {
+			for i := range 3 {
+				w.up(i, w.settings(1, key1))
+			}
+			w.eventually("all are alive", 10*time.Second, w.whole)
+			for step, keys := range steps {
+				for i, n := range w.nodes {
+					if i == 2 && step > last {
+						continue
+					}
+					if err := n.Configure(w.settings(1, keys...)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(2500 * time.Millisecond)
+			}
+			for range 100 {
+				if time.Sleep(100 * time.Millisecond); !w.whole() {
+					t.Fatalf("after step %d, a member is lost", last+1)
+				}
+			}
+			if keys := w.nodes[2].keyring.GetKeys(); len(keys) != 1 || !bytes.Equal(keys[0], key2.Key) {
+				t.Errorf("after step %d, the node stays with %d keys", last+1, len(keys))
+			}
+		})
+	}
+}

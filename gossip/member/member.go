@@ -53,7 +53,7 @@ type Member struct {
 	ticksNeeded chan struct{} // signals that the speaker needs ticks again
 	pingsNeeded chan struct{} // signals that there are absent peers
 	inbox       chan gossip.Message
-	unreadable  chan netip.Addr // senders of messages that no key decrypts
+	unreadable  chan netip.Addr // peers to ask for keys, such as senders of unreadable messages
 	reliable
 	keyring  *memberlist.Keyring
 	listenOn func(*memberlist.Config) (memberlist.Transport, error) // replaced in tests by an in-memory network

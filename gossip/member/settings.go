@@ -55,6 +55,9 @@ func (m *Member) Configure(s Settings) error {
 		if err := m.useKeys(keys); err != nil {
 			return err
 		}
+		if len(keys.Keys) > 1 {
+			m.awaitNextStep(keys, otherKeysFor, fetchPause)
+		}
 	}
 	first := m.speaker == nil
 	m.set = s
