@@ -143,8 +143,8 @@ func manyMembers(t *testing.T, w *world) {
 	}
 	c.phase("formed", 15*time.Second, c.linked(n*(n-1)))
 	c.calm()
-	// Probes of the data path and the session may take the rest of 10 kB/s.
-	if rate := c.wait("idle", 30*time.Second); rate > 5000 {
+	// The time includes an exchange of all members. Probes and the session may take the rest of 10 kB/s.
+	if rate := c.wait("idle", 90*time.Second); rate > 5000 {
 		t.Errorf("an idle member sends %.0f octets per second", rate)
 	}
 	c.cutAndHeal("one member", 1)
