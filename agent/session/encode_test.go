@@ -28,7 +28,8 @@ func TestEncoderGivesTheSameAsOneMessage(t *testing.T) {
 	r, set := rand.New(rand.NewPCG(1, 2)), swarmnet.EmptyAssignmentSet()
 	var e encoder
 	for step := range uint64(100) {
-		d, id, meta := wire.Delta{Set: swarmnet.EmptyAssignmentSet()}, fmt.Sprint(r.IntN(4)), swarmnet.Meta{Updated: step}
+		d := wire.Delta{Set: swarmnet.EmptyAssignmentSet()}
+		id, meta := fmt.Sprint(r.IntN(4)), swarmnet.Meta{Updated: step}
 		d.Set.Revision, d.Set.Self, d.Set.Cluster.Epoch = step, "self", step
 		switch r.IntN(7) {
 		case 0:
