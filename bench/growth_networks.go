@@ -23,6 +23,10 @@ func growNetworks(ctx context.Context, sizes []int) ([]series, error) {
 		return nil, err
 	}
 	defer l.down()
+	daemons, err := l.findDaemons(ctx, "n1", "n2", "n3")
+	if err != nil {
+		return nil, err
+	}
 	one := series{what: "a new service with its network and port", unit: "ms", goal: ofOneChange}
 	idle := series{what: "three idle daemons, of a core", unit: "%", goal: ofEverything}
 	have := 0
@@ -34,12 +38,12 @@ func growNetworks(ctx context.Context, sizes []int) ([]series, error) {
 			return nil, err
 		}
 		const idleFor = 8 * time.Second // twice the interval of the regular checks
-		rest, err := l.cpuOf(ctx, func() error { return sleep(ctx, idleFor) })
+		rest, err := daemons.cpuDuring(ctx, func() error { return sleep(ctx, idleFor) })
 		if err != nil {
 			return nil, err
 		}
 		have = size + newServices
-		busy, err := l.cpuOf(ctx, func() error { return l.addServices(ctx, size, have, aftermath) })
+		busy, err := daemons.cpuDuring(ctx, func() error { return l.addServices(ctx, size, have, aftermath) })
 		if err != nil {
 			return nil, err
 		}
@@ -62,19 +66,48 @@ func (l *lab) addServices(ctx context.Context, first, end int, pause time.Durati
 	return err
 }
 
-// cpuOf returns the CPU time that the three daemons take while fn runs, in seconds.
-func (l *lab) cpuOf(ctx context.Context, fn func() error) (seconds float64, err error) {
-	nodes := []string{"n1", "n2", "n3"}
-	before, err := l.daemons(ctx, nodes)
+// labDaemons has the process ids of daemons by node. They are looked up once, because that takes seconds among hundreds
+// of tasks, and the daemons' work meanwhile would count.
+type labDaemons struct {
+	lab  *lab
+	pids map[string]string
+}
+
+func (l *lab) findDaemons(ctx context.Context, nodes ...string) (d labDaemons, err error) {
+	d = labDaemons{l, map[string]string{}}
+	for _, n := range nodes {
+		if d.pids[n], err = l.on(ctx, n, "pgrep", "-of", "^[^ ]*swarmnet daemon"); err != nil {
+			return d, err
+		}
+	}
+	return d, nil
+}
+
+// cpu returns the CPU time of the daemons so far, in seconds.
+func (d labDaemons) cpu(ctx context.Context) (seconds float64, err error) {
+	for node, pid := range d.pids {
+		text, err := d.lab.on(ctx, node, "awk", "{ print ($14 + $15) / 100 }", "/proc/"+pid+"/stat") // proc(5)
+		if err != nil {
+			return 0, err
+		}
+		used, err := strconv.ParseFloat(text, 64)
+		if err != nil {
+			return 0, err
+		}
+		seconds += used
+	}
+	return seconds, nil
+}
+
+// cpuDuring returns the CPU time that the daemons take while fn runs, in seconds.
+func (d labDaemons) cpuDuring(ctx context.Context, fn func() error) (float64, error) {
+	before, err := d.cpu(ctx)
 	if err != nil {
 		return 0, err
 	}
 	if err := fn(); err != nil {
 		return 0, err
 	}
-	after, err := l.daemons(ctx, nodes)
-	for _, n := range nodes {
-		seconds += after[n].cpu - before[n].cpu
-	}
-	return seconds, err
+	after, err := d.cpu(ctx)
+	return after - before, err
 }
