@@ -102,10 +102,13 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	if !there {
 		n.restore(ctx, w.sandbox.Name)
 	}
-	// After changes of our own, one check of everything is enough for all that follow within a short time.
 	age := time.Since(n.ensuredAt)
-	unchecked := !n.quiet && (n.ensured.change == w.change || age > n.cfg.Resync)
-	full := n.stale.Swap(false) || unchecked || !n.cfg.Hears() || age > fullLook || !intact
+	var full bool
+	if intact && age < checkEvery && n.ensured.change != w.change && n.crowded() && !n.urgent() {
+		defer n.loop.Kick() // only the backends for now: the check waits behind the starts
+	} else {
+		full = n.stale.Swap(false) || !n.quiet || !n.cfg.Hears() || age > fullLook || !intact
+	}
 	if !full && n.ensured.change == w.change {
 		if n.cfg.Balancer.Told() {
 			return nil

@@ -9,8 +9,12 @@ import (
 	"github.com/swarmnet/swarmnet/ingress"
 )
 
-// updateEvery is the least time between two updates of a sandbox that are not urgent, while others start.
-const updateEvery = time.Second
+// While others start, these are the least times between two updates of a sandbox that are not urgent, and between two
+// checks of all its objects.
+const (
+	updateEvery = time.Second
+	checkEvery  = 10 * time.Second
+)
 
 // slot waits for one of the few slots for expensive work.
 func slot(ctx context.Context, places chan struct{}) (release func(), err error) {
@@ -28,25 +32,32 @@ func (n *network) slot(ctx context.Context) (func(), error) {
 	if n.ensuredAt.IsZero() {
 		return slot(ctx, n.all.starts)
 	}
-	if len(n.all.starts) == cap(n.all.starts) {
+	if n.crowded() {
 		n.yield(ctx)
 	}
 	return slot(ctx, n.all.updates)
 }
 
+// crowded reports whether the node starts as many tasks as it can.
+func (n *network) crowded() bool { return len(n.all.starts) == cap(n.all.starts) }
+
 // yield gathers the changes that closely follow an update, until one is urgent or the queued starts are over. Each
 // started task is a new backend in every sandbox of its network, so n starts would otherwise cause up to n² updates.
 func (n *network) yield(ctx context.Context) {
-	ctx, cancel := context.WithDeadline(ctx, n.updatedAt.Add(updateEvery))
-	defer cancel()
-	for ctx.Err() == nil && !n.urgent() {
+	for !n.urgent() {
+		until := n.ensuredAt.Add(checkEvery)
+		if n.wanted.Load().change != n.ensured.change {
+			until = n.updatedAt.Add(updateEvery)
+		}
 		select {
 		case <-n.news:
+			continue
 		case n.all.starts <- struct{}{}:
 			<-n.all.starts
-			return
+		case <-time.After(time.Until(until)):
 		case <-ctx.Done():
 		}
+		return
 	}
 }
 

@@ -12,7 +12,12 @@ import (
 
 func TestOnlyMoreBackendsWaitForStarts(t *testing.T) {
 	a, b := netip.MustParseAddr("10.0.1.2"), netip.MustParseAddr("10.0.1.3")
-	to := func(backends ...netip.Addr) netWant { return netWant{vips: ingress.VIPs{{Backends: backends}}} }
+	var changes uint64
+	to := func(backends ...netip.Addr) netWant {
+		changes++
+		return netWant{change: changes, vips: ingress.VIPs{{Backends: backends}}}
+	}
+	same := to(a)
 	const moment = updateEvery / 10
 	unready := to(a)
 	unready.vips[0].Draining = []netip.Addr{b}
@@ -26,6 +31,8 @@ func TestOnlyMoreBackendsWaitForStarts(t *testing.T) {
 		"one becomes ready":    {unready, to(a, b), nil, updateEvery, 0},
 		"one more after calm":  {to(a), to(a, b), nil, 0, updateEvery},
 		"one more a bit later": {to(a), to(a, b), nil, updateEvery - moment, moment},
+		"only a check":         {same, same, nil, checkEvery, 0},
+		"one more during that": {same, same, func(n *network) { n.set(to(a, b)) }, moment, updateEvery},
 		"one drains":           {to(a, b), unready, nil, 0, 0},
 		"one has drained":      {unready, to(a), nil, 0, 0},
 		"the first":            {to(), to(a), nil, 0, 0},

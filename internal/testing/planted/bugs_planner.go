@@ -78,7 +78,7 @@ func plannerBugs() []Bug {
 		Why:  "With stop-first, old and new task run at once.",
 	}, {
 		Name: "orchestrator-stop-before-all-have-heard", File: "manager/orchestrator/drain.go",
-		Old:  "	case t.Balanced <= p.acknowledged():\n",
+		Old:  "	case p.heard(t.Balanced):\n",
 		New:  "	case p.acknowledged() > 0:\n",
 		Test: scripts,
 		Why:  "A task stops while a node still sends it connections.",
@@ -96,8 +96,8 @@ func plannerBugs() []Bug {
 		Why:  "One node that does not answer keeps every task alive.",
 	}, {
 		Name: "orchestrator-serve-before-all-have-it", File: "manager/orchestrator/drain.go",
-		Old:  "	return !p.balanced(t) || t.Balanced",
-		New:  "	return true || t.Balanced",
+		Old:  "	return !p.balanced(t) || p.heard",
+		New:  "	return true || p.heard",
 		Test: scripts,
 		Why:  "With start-first, the old task goes while a node does not know the new one yet.",
 	}, {
@@ -114,7 +114,7 @@ func plannerBugs() []Bug {
 		Why:  "A task is restarted more often than it may be.",
 	}, {
 		Name: "orchestrator-stop-then-pull", File: "manager/orchestrator/slot.go",
-		Old:  "s.Spec.Task.Container != nil && s.d.View().Prepares(n)",
+		Old:  "s.Spec.Task.Container != nil && s.d.View().Prepares(*n)",
 		New:  "false",
 		Test: scripts,
 		Why:  "An update stops a task before its successor has the image.",
@@ -152,6 +152,23 @@ func plannerBugs() []Bug {
 		New:  "if false {",
 		Test: scripts,
 		Why:  "Two tasks on a node have one port of the host.",
+	}, {
+		Name: "planner-trusts-its-lost-plan", File: "manager/internal/agenda/agenda.go",
+		Old:  "			a.drafted[t] = true\n",
+		Test: Test{"manager/planner", "TestFollowerAgreesWithRun"},
+		Why:  "After a proposal was lost, a service gets no tasks until it changes again.",
+	}, {
+		Name: "planner-deaf-to-acknowledgements", File: "manager/internal/agenda/pass.go",
+		Old:  "w.unheard != 0 && acknowledged() >= w.unheard",
+		New:  "false",
+		Test: scripts,
+		Why:  "Each step of a rollout takes ten seconds, although all nodes have answered.",
+	}, {
+		Name: "state-stranger-inherits", File: "manager/state/rest.go",
+		Old:  "if !known && !x.s.hasPolicy(",
+		New:  "if _ = known; !x.s.hasPolicy(",
+		Test: scripts,
+		Why:  "Another service gets at once the address of a task that has just crashed.",
 	}, {
 		Name: "dispatcher-forget-removal", File: "proto/wire/delta.go",
 		Old:  "			removed = append(removed, k)\n",
