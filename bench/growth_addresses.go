@@ -24,7 +24,8 @@ func besideCrashLoops(ctx context.Context, sizes []int) ([]series, error) {
 		length := min(28, 32-bits.Len(uint(2*loops+others-1)))
 		script := fmt.Sprintf(`swarmnet network create -d overlay --subnet 10.77.%[1]d.0/%[2]d net%[1]d
 			swarmnet service create --name web%[1]d --network net%[1]d -- sleep 1d
-			swarmnet service create -d --name loop%[1]d --network net%[1]d --replicas %[3]d --restart-delay 1s -- false`,
+			swarmnet service create -d --name loop%[1]d --network net%[1]d --replicas %[3]d \
+				--restart-delay 1s -- false`,
 			i, length, loops)
 		if _, err := l.on(ctx, "n1", "sh", "-ec", script); err != nil {
 			return nil, err

@@ -103,8 +103,8 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 		n.restore(ctx, w.sandbox.Name)
 	}
 	age := time.Since(n.ensuredAt)
-	var full bool
-	if intact && age < checkEvery && n.ensured.change != w.change && n.crowded() && !n.urgent() {
+	sound, full := intact && n.loop.Status().Failures == 0, false
+	if sound && age < checkEvery && n.ensured.change != w.change && n.crowded() && !n.urgent() {
 		defer n.loop.Kick() // only the backends for now: the check waits behind the starts
 	} else {
 		full = n.stale.Swap(false) || !n.quiet || !n.cfg.Hears() || age > fullLook || !intact

@@ -101,7 +101,8 @@ func (l *ledger) follow(v *state.State) int64 {
 	refs, ok := l.changes(v)
 	if !ok {
 		cluster, _ := v.Cluster()
-		*l, refs = ledger{nodes: v.NodeCount(), history: cluster.Spec.TaskHistory, costs: map[state.Ref]cost{}}, costly(v)
+		*l = ledger{nodes: v.NodeCount(), history: cluster.Spec.TaskHistory, costs: map[state.Ref]cost{}}
+		refs = costly(v)
 	}
 	for _, r := range refs {
 		c := costOf(v, r)

@@ -31,7 +31,8 @@ func (s *service) restart(sl *slot, t *swarmnet.Task) (time.Time, bool) {
 	return t.Meta.UpdatedAt.Add(max(t.Spec.Restart.Delay, min(pause, mostPullPause))), true
 }
 
-// restarts is like the function of that name. After a refusal it asks for another look when an attempt leaves the window.
+// restarts is like the function of that name. After a refusal it asks for another look when an attempt leaves the
+// window.
 func (s *service) restarts(sl *slot, t *swarmnet.Task) bool {
 	if restarts(&s.Service, sl.tasks, t, s.now) {
 		return true

@@ -86,8 +86,8 @@ func (h history) step(i int) {
 		h.create(service)
 	case 3, 4:
 		c.do(h.pick("event", "node create %s", "node lost %s", "node up %s", "node up %s via=n1", "node stops %s",
-			"node stops %s host", "node rm %s force", "node update %s label=zone:a", "node update %s availability=drain",
-			"node update %s availability=active"), node)
+			"node stops %s host", "node rm %s force", "node update %s label=zone:a",
+			"node update %s availability=drain", "node update %s availability=active"), node)
 	case 5:
 		c.do("%s %s", h.pick("verb", "mute", "unmute", "acks"), node)
 	case 6, 7:

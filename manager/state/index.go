@@ -109,7 +109,8 @@ func taskEntries(_ *State, t swarmnet.Task, out emit) {
 		out(byTaskService, slotPrefix(t.Member, 0)+be64(t.Meta.Created)+sep+string(t.ID), "")
 	}
 	if t.Status.State <= swarmnet.TaskPending {
-		out(byTaskWaiting, string([]byte{byte(t.Status.State)})+be64(t.Meta.Created)+sep+string(t.ID), string(t.Service))
+		key := string([]byte{byte(t.Status.State)}) + be64(t.Meta.Created) + sep + string(t.ID)
+		out(byTaskWaiting, key, string(t.Service))
 	}
 	if t.Balanced != 0 && !t.Status.State.Terminal() {
 		out(byBalanced, be64(t.Balanced)+sep+string(t.ID), "")

@@ -47,8 +47,8 @@ func (x *tx) endForSlot(t swarmnet.Task) {
 	x.endTaskWith(t, func(_ swarmnet.NetworkID, f *freed) { f.heir = heirOf(&t) })
 }
 
-// endUnplaced ends a task that never had a node. Its addresses rest all the same if an earlier task of the slot may have
-// had them, or if a policy may allow them.
+// endUnplaced ends a task that never had a node. Its addresses rest all the same if an earlier task of the slot may
+// have had them, or if a policy may allow them.
 func (x *tx) endUnplaced(t swarmnet.Task) {
 	_, known := x.s.Slot(t.Service, t.Slot)
 	for range x.s.heirs.prefix(heirOf(&t) + sep) {

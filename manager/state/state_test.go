@@ -208,7 +208,8 @@ func TestOrphanStaysOne(t *testing.T) {
 	n, task := id[swarmnet.NodeID]("n"), id[swarmnet.TaskID]("task")
 	for _, c := range []Command{
 		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskRunning}, n, 1, false}, CloseSession{n, 1, n}, MarkNodeDown{n, epoch},
-		OpenSession{Node: n, Manager: n}, UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskFailed}, n, 1, true},
+		OpenSession{Node: n, Manager: n},
+		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskFailed}, n, 1, true},
 	} {
 		next, r, _ := Apply(s, c, Meta{At: epoch})
 		if r.Err != nil {

@@ -13,8 +13,8 @@ import (
 type Pass struct {
 	a    *Agenda
 	step Step
-	// open has the services that were to do when the pass began. Those that are woken later are looked at, too, but stay
-	// to do, because the pass may have left out some of their tasks.
+	// open has the services that were to do when the pass began. Those that are woken later are looked at, too, but
+	// stay to do, because the pass may have left out some of their tasks.
 	open map[swarmnet.ServiceID]bool
 }
 
