@@ -78,6 +78,7 @@ test-seeds:
 NODES ?= 1000
 test-large:
 	$(GO) test -count=1 -timeout 90m -v -run '^TestLargeCluster$$' ./internal/testing/simulation -nodes $(NODES)
+	$(GO) test -count=1 -timeout 90m -v -run '^TestManyMembers$$' ./gossip/member -members $(NODES)
 
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
 test-oracles:
@@ -116,7 +117,7 @@ SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxe
   RandomCommands Upgrade OldPrograms PolicyAndOlderWorker ResolverAcrossVersions AdminCertOfTheFirstVersion GossipKeys \
   EncryptionFailsClosed HostFirewalls PortIsFreeAtOnce DemoIPv6 Autolock ExternalRoot EncryptAll DaemonAwayForLong \
   GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers \
-  FullBudgetFits OneWayLoss MainCasesOnOtherHosts UnlockWithoutQuorumAfterBothRotations)
+  FortyNodes FullBudgetFits OneWayLoss MainCasesOnOtherHosts UnlockWithoutQuorumAfterBothRotations)
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)
 	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(filter-out $(SLOW),$(LONG))) ./lab ./e2e $(REPORT)

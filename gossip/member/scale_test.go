@@ -12,7 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-var members = flag.Int("members", 200, "how many members TestManyMembers runs")
+var members = flag.Int("members", 24, "how many members TestManyMembers runs")
 
 // crowd is a world whose members are followed by their logs, because reading all views costs too much.
 type crowd struct {
@@ -152,11 +152,4 @@ func manyMembers(t *testing.T, w *world) {
 	c.cutAndHeal("a half", n/2)
 }
 
-func TestSomeMembers(t *testing.T) { virtually(t, 24, manyMembers) }
-
-func TestManyMembers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	virtually(t, *members, manyMembers)
-}
+func TestManyMembers(t *testing.T) { virtually(t, *members, manyMembers) }
