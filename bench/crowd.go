@@ -107,7 +107,8 @@ type crowd struct {
 // runCrowd reads orders, and answers each when the cluster has followed it.
 func runCrowd(ctx context.Context, args []string, out io.Writer) (err error) {
 	c := &crowd{token: args[1], managers: args[2:]}
-	if c.api, err = client.Dial(ctx, client.Config{Host: strings.Join(c.managers, ","), CertPath: args[0]}); err != nil {
+	cfg := client.Config{Host: strings.Join(c.managers, ","), CertPath: args[0]}
+	if c.api, err = client.Dial(ctx, cfg); err != nil {
 		return err
 	}
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
@@ -152,7 +153,8 @@ func (c *crowd) do(ctx context.Context, verb string, n int) error {
 		calls.Go(func() error { return c.replace(ctx, fmt.Sprint("s", n)) })
 	case "sessions": // wait until n of them have ended and are back
 		calls.Go(func() error {
-			return until(ctx, time.Minute, "ended sessions", func() (bool, error) { return c.ended.Load() >= int64(n), nil })
+			ended := func() (bool, error) { return c.ended.Load() >= int64(n), nil }
+			return until(ctx, time.Minute, "ended sessions", ended)
 		})
 	}
 	if err := calls.Wait(); err != nil {
@@ -171,7 +173,8 @@ func (c *crowd) join(ctx context.Context, i int) error {
 	name := fmt.Sprint("w", i)
 	joined, err := ca.Join(ctx, c.managers, c.token, name, swarmnet.AvailabilityActive)
 	if err == nil {
-		s := &standIn{tally: &c.tally, id: joined.Identity, description: standInDescription(name, i), running: map[string]bool{}}
+		s := &standIn{tally: &c.tally, id: joined.Identity, description: standInDescription(name, i)}
+		s.running = map[string]bool{}
 		go s.run(ctx, c.managers, i)
 	}
 	return err

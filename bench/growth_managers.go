@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// changeOnManager measures a manager's CPU time for the replacement of one task, from the call to the new task's report.
-// Ten stand-ins know all services, because these share a network.
+// changeOnManager measures a manager's CPU time for the replacement of one task, from the call to the new task's
+// report. Ten stand-ins know all services, because these share a network.
 func changeOnManager(ctx context.Context, sizes []int) ([]series, error) {
 	const nodes, changes = 10, 40
 	s := series{what: "a task is replaced: CPU of the manager, for each node", unit: "ms", goal: ofOneChange}

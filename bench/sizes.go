@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// managersBySize grows a cluster of three real managers and stand-ins, with one stack for each node, and prints what the
-// managers need. At last the leader loses its power. SWARMNET_NODES sets a size below 1,000 at which it ends.
+// managersBySize grows a cluster of three real managers and stand-ins, with one stack for each node, and prints what
+// the managers need. At last the leader loses its power. SWARMNET_NODES sets a size below 1,000 at which it ends.
 func managersBySize(ctx context.Context, _ *lab, out io.Writer) error {
 	most, _ := strconv.Atoi(os.Getenv("SWARMNET_NODES"))
 	return withCrowd(ctx, len(managers), func(c *crowdLab) error {

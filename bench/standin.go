@@ -38,7 +38,9 @@ type tally struct {
 func standInDescription(name string, number int) swarmnet.NodeDescription {
 	return swarmnet.NodeDescription{
 		Hostname: name, OS: "linux", Arch: "amd64", UnderlayMTU: 1500, FeatureLevel: version.FeatureLevel,
-		VTEP: netip.AddrFrom4([4]byte{198, 18, byte(number / 250), byte(number%250 + 1)}), GossipPubKey: make([]byte, 32),
+		VTEP: netip.AddrFrom4([4]byte{198, 18, byte(number / 250), byte(number%250 + 1)}),
+
+		GossipPubKey: make([]byte, 32),
 	}
 }
 
@@ -95,7 +97,8 @@ func (s *standIn) session(ctx context.Context, addr string) error {
 			continue
 		}
 		if updates := s.follow(set.GetTasks(), m.GetDelta().GetRemovedTasks()); updates != nil {
-			send(&pb.AgentMessage{Message: &pb.AgentMessage_TaskStatuses{TaskStatuses: &pb.TaskStatuses{Updates: updates}}})
+			statuses := &pb.TaskStatuses{Updates: updates}
+			send(&pb.AgentMessage{Message: &pb.AgentMessage_TaskStatuses{TaskStatuses: statuses}})
 		}
 		send(&pb.AgentMessage{Message: &pb.AgentMessage_Applied{Applied: &pb.Applied{Revision: set.GetRevision()}}})
 	}

@@ -67,6 +67,8 @@ func (d Desired) Equal(e Desired) bool {
 }
 
 // HasEndpoints reports whether any of the states has a network with an endpoint.
+//
+// Deprecated: a step no longer depends on it.
 func HasEndpoints(list ...Desired) bool {
 	return slices.ContainsFunc(list, func(d Desired) bool { return slices.ContainsFunc(d.Networks, hasEndpoints) })
 }

@@ -120,6 +120,8 @@ func (rs *Runners) KernelChanged(c kernelwatch.Change) {
 }
 
 // Refresh makes all runners check their sandboxes.
+//
+// Deprecated: use KernelChanged, which names the sandboxes.
 func (rs *Runners) Refresh() {
 	for _, r := range rs.list() {
 		r.refresh()

@@ -16,8 +16,8 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// TestFeedsAgreeWithAssignments shows that after any commands, a feed's delta is exactly the difference between two sets
-// that were computed from nothing. Feeds share steps, skip rounds, and meet states that came from a snapshot.
+// TestFeedsAgreeWithAssignments shows that after any commands, a feed's delta is exactly the difference between two
+// sets that were computed from nothing. Feeds share steps, skip rounds, and meet states that came from a snapshot.
 func TestFeedsAgreeWithAssignments(t *testing.T) {
 	seeds, seen := uint64(150), map[string]bool{}
 	if testing.Short() {

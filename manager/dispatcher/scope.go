@@ -26,7 +26,8 @@ type scope struct {
 func newScope(s *state.State, a swarmnet.AssignmentSet) scope {
 	sc := scope{
 		self: a.Self, at: newOutline(s), encrypts: a.Nodes[a.Self].Description.CanEncrypt(), secrets: a.Secrets,
-		networks: map[swarmnet.NetworkID]int{}, policies: map[swarmnet.ServiceID]int{}, peers: map[swarmnet.NodeID]int{},
+		networks: map[swarmnet.NetworkID]int{}, policies: map[swarmnet.ServiceID]int{},
+		peers: map[swarmnet.NodeID]int{},
 	}
 	for id := range a.Tasks {
 		sc.count(sc.task(id), 1)
@@ -152,7 +153,8 @@ func (m *move) followTasks() {
 	secrets, copied := false, false
 	for id := range m.own[m.is.self] {
 		was, is := m.was.task(id), m.is.task(id)
-		put(m.d.Set.Tasks, &m.d.RemovedTasks, id, is.Task, was.ID != "", is.ID != "", !reflect.DeepEqual(&was.Task, &is.Task))
+		changed := !reflect.DeepEqual(&was.Task, &is.Task)
+		put(m.d.Set.Tasks, &m.d.RemovedTasks, id, is.Task, was.ID != "", is.ID != "", changed)
 		secrets = secrets || was.secrets || is.secrets
 		for _, v := range slices.Concat(was.policies, is.policies) {
 			m.maybeServices[v] = true

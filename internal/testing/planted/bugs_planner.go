@@ -176,6 +176,17 @@ func plannerBugs() []Bug {
 		Test: Test{"proto/wire", "TestDelta"},
 		Why:  "Agents keep what is gone.",
 	}, {
+		Name: "dispatcher-forget-a-down-nodes-tasks", File: "manager/dispatcher/step.go",
+		Old:  "	b.addTasks(b.to.TasksByNode(id))\n",
+		Test: Test{"manager/dispatcher", "TestFeedsAgreeWithAssignments"},
+		Why:  "Nodes keep the way to a task with a policy on a node that is down.",
+	}, {
+		Name: "dispatcher-miss-a-forwarded-network", File: "manager/dispatcher/step.go",
+		Old:  "			b.networks[n] = true\n",
+		New:  "			_ = n\n",
+		Test: Test{"manager/dispatcher", "TestFeedsAgreeWithAssignments"},
+		Why:  "A port is published, and nodes without its tasks do not learn the backends.",
+	}, {
 		Name: "dispatcher-tell-secrets", File: "manager/dispatcher/assign.go",
 		Old:  "	v.Spec.Task, v.Previous = swarmnet.TaskSpec{}, nil\n",
 		Test: Test{"manager/dispatcher", "TestAssignments"},

@@ -159,7 +159,8 @@ func (g *group) commit(at time.Time, cmds []state.Command) []state.Result {
 	var id [16]byte
 	g.entries++
 	binary.BigEndian.PutUint64(id[:], g.entries)
-	s, results, changes, err := state.ApplyBatch(g.truth(), state.Batch{At: at, Actor: "simulation", Commands: cmds}, id)
+	batch := state.Batch{At: at, Actor: "simulation", Commands: cmds}
+	s, results, changes, err := state.ApplyBatch(g.truth(), batch, id)
 	if err != nil {
 		panic(fmt.Sprintf("an entry cannot be applied: %v", err))
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// A large cluster has a stack for each node: a network with five services of ten tasks. One stack in fifty has a port on
-// the mesh, so that every node knows its network.
+// A large cluster has a stack for each node: a network with five services of ten tasks. One stack in fifty has a port
+// on the mesh, so that every node knows its network.
 const (
 	stackServices, stackReplicas = 5, 10
 	publishedOneIn               = 50
@@ -105,7 +105,8 @@ func (l *large) fill() scene {
 
 func serviceOn(n swarmnet.NetworkID, name string) swarmnet.ServiceSpec {
 	return swarmnet.ServiceSpec{
-		Name: name, Task: swarmnet.TaskSpec{Command: []string{"x"}}, Networks: []swarmnet.NetworkAttachment{{Network: n}},
+		Name: name, Task: swarmnet.TaskSpec{Command: []string{"x"}},
+		Networks: []swarmnet.NetworkAttachment{{Network: n}},
 	}
 }
 

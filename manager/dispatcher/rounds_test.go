@@ -1,0 +1,60 @@
+package dispatcher
+
+import (
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+func TestPauseGrowsWithWhatARoundHasSent(t *testing.T) {
+	for _, c := range []struct {
+		nodes, sessions, told, objects int // objects for each node that is told
+		want                           time.Duration
+	}{
+		{3, 1, 1, 1, 12 * time.Millisecond},
+		{40, 10, 10, 1, 160 * time.Millisecond},
+		{1000, 500, 0, 0, 0},
+		{1000, 500, 5, 1, 40 * time.Millisecond},
+		{1000, 500, 500, 1, 300 * time.Millisecond},
+		{1000, 500, 500, 400, time.Second},
+		{1000, 500, 500, 5000, 2 * time.Second},
+	} {
+		var cost Cost
+		for i := range c.sessions {
+			cost.Add(wire.Delta{RemovedEndpoints: make([]swarmnet.EndpointID, c.objects)}, i < c.told)
+		}
+		if got := cost.Pause(c.nodes); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+// The work of a delta, counted in allocations, depends on the change and not on the size of the set.
+func TestDeltaDoesNotReadTheWholeSet(t *testing.T) {
+	work := func(tasks int) float64 {
+		w := newWorld(t, "n1")
+		w.network("ingress", 0, true)
+		w.network("app", 1, false)
+		nodes := make([]string, tasks)
+		for i := range nodes {
+			nodes[i] = "n1"
+		}
+		w.service("web", "app", 1, 0, nodes...)
+		before := Feed{Node: id[swarmnet.NodeID]("n1")}
+		before.Complete(w.s)
+		running := swarmnet.TaskStatus{State: swarmnet.TaskRunning}
+		w.do(state.UpdateTaskStatus{Task: id[swarmnet.TaskID]("web.1"), Node: before.Node, Epoch: 1, Status: running})
+		return testing.AllocsPerRun(10, func() {
+			f := before
+			if d, _ := f.Delta(w.s); len(d.Set.Tasks) != 1 || len(d.Set.Endpoints) != 1 {
+				t.Fatalf("the delta has %s", show(d.Set))
+			}
+		})
+	}
+	if few, many := work(2), work(200); many > 1.5*few {
+		t.Errorf("a delta takes %.0f allocations with 2 tasks, and %.0f with 200", few, many)
+	}
+}
