@@ -12,22 +12,20 @@ import (
 )
 
 // managersBySize grows a cluster of three real managers and stand-ins, with one stack for each node, and prints what
-// the managers need. At last the leader loses its power. SWARMNET_NODES sets a size below 1,000 at which it ends.
+// the managers need. At last the leader loses its power. SWARMNET_NODES names one size in place of six.
 func managersBySize(ctx context.Context, _ *lab, out io.Writer) error {
-	most, _ := strconv.Atoi(os.Getenv("SWARMNET_NODES"))
+	sizes := []int{10, 50, 125, 250, 500, 1000}
+	if only, err := strconv.Atoi(os.Getenv("SWARMNET_NODES")); err == nil {
+		sizes = []int{only}
+	}
 	return withCrowd(ctx, len(managers), func(c *crowdLab) error {
 		fmt.Fprintln(out, "nodes  tasks  growing: s, CPU s, ended sessions  idle CPU %  memory: MiB, peak  disk MiB")
-		nodes := 0
-		for _, size := range []int{10, 50, 125, 250, 500, 1000} {
-			if most > 0 && size > most {
-				break
-			}
-			nodes = size
+		for _, nodes := range sizes {
 			if err := c.growTo(ctx, nodes, out); err != nil {
 				return err
 			}
 		}
-		return c.loseLeader(ctx, nodes, out)
+		return c.loseLeader(ctx, sizes[len(sizes)-1], out)
 	})
 }
 

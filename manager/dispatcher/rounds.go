@@ -2,10 +2,14 @@ package dispatcher
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -41,11 +45,29 @@ func (c Cost) Pause(nodes int) time.Duration {
 // rounds has the newest round.
 type rounds struct {
 	steps Steps
+	// Sessions compute their messages in turns. Otherwise a thousand would fill the memory, and Raft and the heartbeats
+	// would wait for a processor behind them.
+	turns  *semaphore.Weighted
+	places int64
 
 	mu   sync.Mutex
 	view *state.State
 	cost Cost
 	next chan struct{} // closed when the next round begins
+}
+
+func newRounds() *rounds {
+	places := int64(max(1, runtime.NumCPU()/2))
+	return &rounds{turns: semaphore.NewWeighted(places), places: places, next: make(chan struct{})}
+}
+
+// inTurn calls compute when it is a session's turn.
+func (r *rounds) inTurn(ctx context.Context, compute func() (*pb.ManagerMessage, error)) (*pb.ManagerMessage, error) {
+	if err := r.turns.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer r.turns.Release(1)
+	return compute()
 }
 
 // current returns the state of the round, which is nil before the first, and a channel that is closed at the next.
@@ -69,7 +91,9 @@ func (r *rounds) pause(nodes int) time.Duration {
 
 // run begins a round, and another after each change of the state, until ctx ends.
 func (r *rounds) run(ctx context.Context, cfg Config) {
-	for ctx.Err() == nil {
+	// A round waits for the turns of the last one. Sessions that fell behind would each need a step of their own.
+	for r.turns.Acquire(ctx, r.places) == nil {
+		r.turns.Release(r.places)
 		changed := cfg.Backend.Changed()
 		view, began := cfg.Backend.View(), time.Now()
 		r.mu.Lock()

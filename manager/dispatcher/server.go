@@ -10,12 +10,10 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"runtime"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -59,8 +57,7 @@ type Server struct {
 	claims       map[swarmnet.NodeID]claim
 	sessionEnded chan struct{} // tells Run to close the sessions that have ended
 	acks         *acks
-	rounds       rounds
-	completing   *semaphore.Weighted // sessions that compute a whole set
+	rounds       *rounds
 }
 
 const (
@@ -80,8 +77,7 @@ func New(cfg Config) *Server {
 	}
 	return &Server{
 		cfg: cfg, sessions: map[swarmnet.NodeID]*session{}, claims: map[swarmnet.NodeID]claim{},
-		sessionEnded: make(chan struct{}, 1), acks: newAcks(cfg), rounds: rounds{next: make(chan struct{})},
-		completing: semaphore.NewWeighted(int64(max(1, runtime.NumCPU()/2))),
+		sessionEnded: make(chan struct{}, 1), acks: newAcks(cfg), rounds: newRounds(),
 	}
 }
 

@@ -96,11 +96,15 @@ const missedHeartbeats = 3
 
 func (ss *session) serve(ctx context.Context) error {
 	_, round := ss.server.rounds.current()
-	if err := ss.sendComplete(ctx); err != nil {
+	if err := ss.send(ctx, ss.complete); err != nil {
 		return err
 	}
 	deadline := time.NewTimer(missedHeartbeats * ss.period())
 	defer deadline.Stop()
+	heard := func(m *pb.AgentMessage) error {
+		defer func() { deadline.Reset(missedHeartbeats * ss.period()) }()
+		return ss.receive(ctx, m)
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -108,16 +112,21 @@ func (ss *session) serve(ctx context.Context) error {
 		case err := <-ss.in.errs:
 			return err
 		case <-deadline.C:
-			return status.Error(codes.DeadlineExceeded, "the agent has gone silent")
+			select {
+			case m := <-ss.in.msgs: // this session was busy, not its agent silent
+				if err := heard(m); err != nil {
+					return err
+				}
+			default:
+				return status.Error(codes.DeadlineExceeded, "the agent has gone silent")
+			}
 		case m := <-ss.in.msgs:
-			if err := ss.receive(ctx, m); err != nil {
+			if err := heard(m); err != nil {
 				return err
 			}
-			deadline.Reset(missedHeartbeats * ss.period())
 		case <-round:
-			var view *state.State
-			view, round = ss.server.rounds.current()
-			if err := ss.sendDelta(view); err != nil {
+			_, round = ss.server.rounds.current()
+			if err := ss.send(ctx, ss.delta); err != nil {
 				return err
 			}
 		case x := <-ss.questions:
@@ -143,7 +152,7 @@ func (ss *session) receive(ctx context.Context, m *pb.AgentMessage) error {
 	case m.GetDegradedPorts() != nil:
 		return ss.reports.ports(m.GetDegradedPorts())
 	case m.GetResync() != nil:
-		return ss.sendComplete(ctx)
+		return ss.send(ctx, ss.complete)
 	case m.GetAnswer() != nil:
 		ss.answered(m.GetAnswer())
 	case m.GetApplied() != nil:
@@ -155,41 +164,38 @@ func (ss *session) receive(ctx context.Context, m *pb.AgentMessage) error {
 
 func (ss *session) view() *state.State { return ss.server.cfg.Backend.View() }
 
-func (ss *session) sendComplete(ctx context.Context) error {
-	set, err := ss.complete(ctx)
-	if err != nil {
+// send sends the message that compute returns in the session's turn, unless that is nil.
+func (ss *session) send(ctx context.Context, compute func() (*pb.ManagerMessage, error)) error {
+	m, err := ss.server.rounds.inTurn(ctx, compute)
+	if m == nil {
 		return err
 	}
-	return ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Complete{Complete: set}})
+	return ss.stream.Send(m)
 }
 
-// complete returns the whole set. If all nodes come at once, their sessions take turns. Otherwise their sets would fill
-// the memory, and Raft would wait for a processor.
-func (ss *session) complete(ctx context.Context) (*pb.Assignments, error) {
-	if err := ss.server.completing.Acquire(ctx, 1); err != nil {
-		return nil, err
-	}
-	defer ss.server.completing.Release(1)
+func (ss *session) complete() (*pb.ManagerMessage, error) {
 	view := ss.view()
 	if err := ss.feed.Check(view); err != nil { // a removed node must not get the next gossip key
 		return nil, err
 	}
-	return wire.AssignmentSetToProto(ss.feed.Complete(view)), nil
+	m := &pb.ManagerMessage_Complete{Complete: wire.AssignmentSetToProto(ss.feed.Complete(view))}
+	return &pb.ManagerMessage{Message: m}, nil
 }
 
-// sendDelta sends the changes from the last set to the state of a round, if there are any.
-func (ss *session) sendDelta(view *state.State) error {
+// delta returns the changes from the last set to the state of the round, if there are any.
+func (ss *session) delta() (*pb.ManagerMessage, error) {
+	view, _ := ss.server.rounds.current()
 	if view.Revision() <= ss.feed.checked { // the complete set was newer
-		return nil
+		return nil, nil
 	}
 	if err := ss.feed.Check(view); err != nil {
-		return err
+		return nil, err
 	}
 	d, changed := ss.feed.Delta(view)
 	ss.server.rounds.count(d, changed)
 	if !changed {
 		ss.acknowledge()
-		return nil
+		return nil, nil
 	}
-	return ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Delta{Delta: wire.DeltaToProto(d)}})
+	return &pb.ManagerMessage{Message: &pb.ManagerMessage_Delta{Delta: wire.DeltaToProto(d)}}, nil
 }

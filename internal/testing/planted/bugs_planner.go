@@ -187,6 +187,12 @@ func plannerBugs() []Bug {
 		Test: Test{"manager/dispatcher", "TestFeedsAgreeWithAssignments"},
 		Why:  "A port is published, and nodes without its tasks do not learn the backends.",
 	}, {
+		Name: "dispatcher-blame-the-agent", File: "manager/dispatcher/session.go",
+		Old:  "case m := <-ss.in.msgs: // this session was busy",
+		New:  "case m := <-make(chan *pb.AgentMessage): // this session was busy",
+		Test: Test{"manager/dispatcher", "TestBusySessionDoesNotCallItsAgentSilent"},
+		Why:  "A manager that is short of processor time ends healthy sessions, which gives it still more to do.",
+	}, {
 		Name: "dispatcher-tell-secrets", File: "manager/dispatcher/assign.go",
 		Old:  "	v.Spec.Task, v.Previous = swarmnet.TaskSpec{}, nil\n",
 		Test: Test{"manager/dispatcher", "TestAssignments"},

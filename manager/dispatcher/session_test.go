@@ -1,0 +1,49 @@
+package dispatcher
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+type fixedState struct {
+	Backend
+	s *state.State
+}
+
+func (b fixedState) View() *state.State { return b.s }
+
+// slowStream takes longer for a message than an agent may be silent.
+type slowStream struct{ pb.Dispatcher_SessionServer }
+
+func (slowStream) Send(*pb.ManagerMessage) error { time.Sleep(time.Minute); return nil }
+
+func TestBusySessionDoesNotCallItsAgentSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := id[swarmnet.NodeID]("n1")
+		ss := &session{
+			server: New(Config{Backend: fixedState{s: newWorld(t, "n1").s}}), stream: slowStream{},
+			in: &inbox{msgs: make(chan *pb.AgentMessage)}, feed: Feed{Manager: node, Node: node, Epoch: 1},
+			reports: newReports(nil, node, 1),
+		}
+		ended := make(chan error)
+		go func() { ended <- ss.serve(t.Context()) }()
+		heartbeat := &pb.AgentMessage{Message: &pb.AgentMessage_Heartbeat{}}
+		for i := range 40 {
+			select {
+			case ss.in.msgs <- heartbeat:
+			case err := <-ended:
+				t.Fatalf("after %d heartbeats: %v", i, err)
+			}
+			ss.reports.committed <- 1 // the session sends that
+			synctest.Wait()
+		}
+		if err := <-ended; err == nil {
+			t.Error("an agent that is really silent keeps its session")
+		}
+	})
+}
