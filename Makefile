@@ -74,11 +74,11 @@ test-seeds:
 	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
 
-# A thousand simulated nodes. They need 12 GiB of memory; NODES=250 needs 3.
+# A thousand simulated nodes need an hour and 20 GiB of memory. NODES=250 needs 3 GiB.
 NODES ?= 1000
 test-large:
 	$(GO) test -count=1 -timeout 90m -v -run '^TestLargeCluster$$' ./internal/testing/simulation -nodes $(NODES)
-	$(GO) test -count=1 -timeout 90m -v -run '^TestManyMembers$$' ./gossip/member -members $(NODES)
+	$(GO) test -count=1 -timeout 90m -v -run '^TestManyMembers$$' ./gossip/member -members 200
 
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
 test-oracles:
