@@ -51,7 +51,7 @@ type fabric interface {
 	UnderlayMTU() (int, error)
 	// ReportedRoutes returns the host's routes in the form that is reported to the managers.
 	ReportedRoutes() ([]netip.Prefix, error)
-	// Reconcile applies d. remade are the networks whose devices it has created, perhaps again.
+	// Reconcile applies d. It returns the networks whose devices it has created or recreated.
 	Reconcile(ctx context.Context, d overlay.Desired) (remade []swarmnet.VNI, err error)
 	// Looked returns the time when the networks were last read. If the pass had no error, the kernel's state was
 	// correct then.

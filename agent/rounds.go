@@ -30,8 +30,8 @@ type ways struct {
 }
 
 // rounds chooses the packets of each round. Their number does not depend on the size of the cluster, except in one
-// round after a fault has begun or ended. A node whose own data path fails finds that in any sample. It then checks all
-// ways, and its alarm makes all nodes check the way to it.
+// round after a fault has begun or ended. If a node's own data path fails, most ways of any sample fail. The node then
+// checks all ways, and its alarm makes all nodes check the way to it.
 type rounds struct {
 	number int
 	// The peers that were last in turn.
