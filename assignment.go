@@ -48,6 +48,8 @@ type ClusterView struct {
 	Encryption Encryption
 	// EncryptedSubnets are the subnets of all encrypted networks, including those that the node is not on.
 	EncryptedSubnets []netip.Prefix
+	// Floating are all floating addresses, ordered by id, without their labels and reports.
+	Floating []FloatingAddress
 }
 
 // PeerEndpoint is an endpoint with the data of its task that other nodes need.

@@ -108,13 +108,11 @@ func addNode(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NodeID) {
 }
 
 // redactNode removes the fields that other nodes do not use, so that a change in them does not lead to a new set. These
-// are the certificate, ports and parts that the node fails to apply, the routes of its host, and the labels, which only
-// the scheduler reads.
+// are the certificate, ports and parts that the node fails to apply, and the routes of its host.
 func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
 	if n.ID != reader {
 		n.RootStage = 0
 	}
-	n.Spec.Labels = nil
 	n.Degraded, n.Failures, n.Description.Routes = nil, nil, nil
 	n.CertSerial, n.Applied, n.SpecUpdated, n.Meta.Updated, n.Meta.UpdatedAt = "", 0, 0, 0, time.Time{}
 	return n

@@ -53,8 +53,8 @@ func TestFeedIsContiguous(t *testing.T) {
 	}
 }
 
-// TestLabelsAreNotSent shows that a changed node label is not sent to any agent, because agents do not use labels.
-func TestLabelsAreNotSent(t *testing.T) {
+// TestLabelsAreSent shows that every agent gets a node's changed label, for floating addresses and near tasks.
+func TestLabelsAreSent(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
 	w.network("ingress", 0, true)
 	labelled := id[swarmnet.NodeID]("n1")
@@ -67,6 +67,7 @@ func TestLabelsAreNotSent(t *testing.T) {
 		changed bool
 	}{
 		{swarmnet.NodeSpec{Role: swarmnet.RoleManager}, true},
+		{swarmnet.NodeSpec{Role: swarmnet.RoleManager, Labels: map[string]string{"disk": "ssd"}}, true},
 		{swarmnet.NodeSpec{Role: swarmnet.RoleManager, Labels: map[string]string{"disk": "ssd"}}, false},
 		{swarmnet.NodeSpec{Role: swarmnet.RoleManager, Labels: map[string]string{"disk": "hdd"}, Name: "first"}, true},
 	} {

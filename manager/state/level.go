@@ -116,3 +116,19 @@ func valueLevel(v protoreflect.EnumValueDescriptor) uint32 {
 	level, _ := proto.GetExtension(v.Options(), pb.E_ValueLevel).(uint32)
 	return level
 }
+
+// needNodes refuses a feature that a node of an older version would ignore. Nodes that are down do not count.
+func (x *tx) needNodes(level uint32, feature string) *Rejection {
+	if x.s.Level() < level {
+		return reject(FailedPrecondition, "%s needs feature level %d, and the cluster has %d: upgrade all managers first",
+			feature, level, x.s.Level())
+	}
+	for n := range x.s.Nodes() {
+		described := n.Status.State == swarmnet.NodeReady || n.Status.State == swarmnet.NodeDisconnected
+		if described && n.Description.FeatureLevel < level {
+			return reject(FailedPrecondition, "the swarmnet of node %s is too old for %s: upgrade it first",
+				n.Name(), feature).about(n)
+		}
+	}
+	return nil
+}

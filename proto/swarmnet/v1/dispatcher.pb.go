@@ -466,6 +466,7 @@ type AgentMessage struct {
 	//	*AgentMessage_Applied
 	//	*AgentMessage_DegradedPorts
 	//	*AgentMessage_Answer
+	//	*AgentMessage_Floating
 	Message       isAgentMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -571,6 +572,15 @@ func (x *AgentMessage) GetAnswer() *Answer {
 	return nil
 }
 
+func (x *AgentMessage) GetFloating() *FloatingReports {
+	if x != nil {
+		if x, ok := x.Message.(*AgentMessage_Floating); ok {
+			return x.Floating
+		}
+	}
+	return nil
+}
+
 type isAgentMessage_Message interface {
 	isAgentMessage_Message()
 }
@@ -608,6 +618,11 @@ type AgentMessage_Answer struct {
 	Answer *Answer `protobuf:"bytes,7,opt,name=answer,proto3,oneof"`
 }
 
+type AgentMessage_Floating struct {
+	// Replaces the agent's previous report.
+	Floating *FloatingReports `protobuf:"bytes,8,opt,name=floating,proto3,oneof"`
+}
+
 func (*AgentMessage_Hello) isAgentMessage_Message() {}
 
 func (*AgentMessage_Heartbeat) isAgentMessage_Message() {}
@@ -622,6 +637,126 @@ func (*AgentMessage_DegradedPorts) isAgentMessage_Message() {}
 
 func (*AgentMessage_Answer) isAgentMessage_Message() {}
 
+func (*AgentMessage_Floating) isAgentMessage_Message() {}
+
+// FloatingReports has a report for each floating address that the node holds or fails to take.
+type FloatingReports struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reports       []*FloatingReport      `protobuf:"bytes,1,rep,name=reports,proto3" json:"reports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingReports) Reset() {
+	*x = FloatingReports{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingReports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingReports) ProtoMessage() {}
+
+func (x *FloatingReports) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingReports.ProtoReflect.Descriptor instead.
+func (*FloatingReports) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *FloatingReports) GetReports() []*FloatingReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+// FloatingAnswer has the result of asking the node's LAN for the addresses of a FloatingSpec.
+type FloatingAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The link on which the node would hold them. Empty: it has none, and has asked nothing.
+	Interface string `protobuf:"bytes,1,opt,name=interface,proto3" json:"interface,omitempty"`
+	// An address that is in use, also by the node itself. Empty: none.
+	Used []byte `protobuf:"bytes,2,opt,name=used,proto3" json:"used,omitempty"`
+	// MAC address of the host that uses it.
+	Mac []byte `protobuf:"bytes,3,opt,name=mac,proto3" json:"mac,omitempty"`
+	// Why the node has no link for them, in a few words.
+	WhyNot        string `protobuf:"bytes,4,opt,name=why_not,json=whyNot,proto3" json:"why_not,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingAnswer) Reset() {
+	*x = FloatingAnswer{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingAnswer) ProtoMessage() {}
+
+func (x *FloatingAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingAnswer.ProtoReflect.Descriptor instead.
+func (*FloatingAnswer) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FloatingAnswer) GetInterface() string {
+	if x != nil {
+		return x.Interface
+	}
+	return ""
+}
+
+func (x *FloatingAnswer) GetUsed() []byte {
+	if x != nil {
+		return x.Used
+	}
+	return nil
+}
+
+func (x *FloatingAnswer) GetMac() []byte {
+	if x != nil {
+		return x.Mac
+	}
+	return nil
+}
+
+func (x *FloatingAnswer) GetWhyNot() string {
+	if x != nil {
+		return x.WhyNot
+	}
+	return ""
+}
+
 type Hello struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Description *NodeDescription       `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
@@ -635,7 +770,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +782,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +795,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Hello) GetDescription() *NodeDescription {
@@ -692,7 +827,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +839,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +852,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
 }
 
 type TaskStatuses struct {
@@ -729,7 +864,7 @@ type TaskStatuses struct {
 
 func (x *TaskStatuses) Reset() {
 	*x = TaskStatuses{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +876,7 @@ func (x *TaskStatuses) String() string {
 func (*TaskStatuses) ProtoMessage() {}
 
 func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +889,7 @@ func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatuses.ProtoReflect.Descriptor instead.
 func (*TaskStatuses) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TaskStatuses) GetUpdates() []*TaskStatusUpdate {
@@ -775,7 +910,7 @@ type TaskStatusUpdate struct {
 
 func (x *TaskStatusUpdate) Reset() {
 	*x = TaskStatusUpdate{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +922,7 @@ func (x *TaskStatusUpdate) String() string {
 func (*TaskStatusUpdate) ProtoMessage() {}
 
 func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +935,7 @@ func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatusUpdate.ProtoReflect.Descriptor instead.
 func (*TaskStatusUpdate) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TaskStatusUpdate) GetTask() string {
@@ -825,7 +960,7 @@ type Resync struct {
 
 func (x *Resync) Reset() {
 	*x = Resync{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +972,7 @@ func (x *Resync) String() string {
 func (*Resync) ProtoMessage() {}
 
 func (x *Resync) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +985,7 @@ func (x *Resync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resync.ProtoReflect.Descriptor instead.
 func (*Resync) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
 }
 
 // DegradedPorts reports the parts of the desired state that the node cannot apply.
@@ -866,7 +1001,7 @@ type DegradedPorts struct {
 
 func (x *DegradedPorts) Reset() {
 	*x = DegradedPorts{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +1013,7 @@ func (x *DegradedPorts) String() string {
 func (*DegradedPorts) ProtoMessage() {}
 
 func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +1026,7 @@ func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedPorts.ProtoReflect.Descriptor instead.
 func (*DegradedPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DegradedPorts) GetPorts() []*DegradedPort {
@@ -918,7 +1053,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +1065,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1078,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Applied) GetRevision() uint64 {
@@ -970,7 +1105,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1117,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1130,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ManagerMessage) GetMessage() isManagerMessage_Message {
@@ -1102,6 +1237,7 @@ type Question struct {
 	//	*Question_Trace
 	//	*Question_Drift
 	//	*Question_TunnelPort
+	//	*Question_Floating
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1109,7 +1245,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1257,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1270,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Question) GetId() uint64 {
@@ -1205,6 +1341,15 @@ func (x *Question) GetTunnelPort() uint32 {
 	return 0
 }
 
+func (x *Question) GetFloating() *FloatingSpec {
+	if x != nil {
+		if x, ok := x.What.(*Question_Floating); ok {
+			return x.Floating
+		}
+	}
+	return nil
+}
+
 type isQuestion_What interface {
 	isQuestion_What()
 }
@@ -1239,6 +1384,11 @@ type Question_TunnelPort struct {
 	TunnelPort uint32 `protobuf:"varint,9,opt,name=tunnel_port,json=tunnelPort,proto3,oneof"`
 }
 
+type Question_Floating struct {
+	// Asks whether the node could hold such an address, and whether a host answers for it.
+	Floating *FloatingSpec `protobuf:"bytes,10,opt,name=floating,proto3,oneof"`
+}
+
 func (*Question_Diff) isQuestion_What() {}
 
 func (*Question_Logs) isQuestion_What() {}
@@ -1250,6 +1400,8 @@ func (*Question_Trace) isQuestion_What() {}
 func (*Question_Drift) isQuestion_What() {}
 
 func (*Question_TunnelPort) isQuestion_What() {}
+
+func (*Question_Floating) isQuestion_What() {}
 
 type DriftQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1263,7 +1415,7 @@ type DriftQuestion struct {
 
 func (x *DriftQuestion) Reset() {
 	*x = DriftQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1427,7 @@ func (x *DriftQuestion) String() string {
 func (*DriftQuestion) ProtoMessage() {}
 
 func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1440,7 @@ func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftQuestion.ProtoReflect.Descriptor instead.
 func (*DriftQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DriftQuestion) GetWait() bool {
@@ -1317,7 +1469,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1329,7 +1481,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1342,7 +1494,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AskRequest) GetNode() string {
@@ -1379,7 +1531,7 @@ type LogsQuestion struct {
 
 func (x *LogsQuestion) Reset() {
 	*x = LogsQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1543,7 @@ func (x *LogsQuestion) String() string {
 func (*LogsQuestion) ProtoMessage() {}
 
 func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1556,7 @@ func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuestion.ProtoReflect.Descriptor instead.
 func (*LogsQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LogsQuestion) GetTask() string {
@@ -1459,7 +1611,7 @@ type LogsAnswer struct {
 
 func (x *LogsAnswer) Reset() {
 	*x = LogsAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1623,7 @@ func (x *LogsAnswer) String() string {
 func (*LogsAnswer) ProtoMessage() {}
 
 func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1636,7 @@ func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsAnswer.ProtoReflect.Descriptor instead.
 func (*LogsAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LogsAnswer) GetLines() []*LogChunk {
@@ -1528,6 +1680,7 @@ type Answer struct {
 	//	*Answer_Trace
 	//	*Answer_Drift
 	//	*Answer_PortHolder
+	//	*Answer_Floating
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1535,7 +1688,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1700,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1713,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -1640,6 +1793,15 @@ func (x *Answer) GetPortHolder() string {
 	return ""
 }
 
+func (x *Answer) GetFloating() *FloatingAnswer {
+	if x != nil {
+		if x, ok := x.What.(*Answer_Floating); ok {
+			return x.Floating
+		}
+	}
+	return nil
+}
+
 type isAnswer_What interface {
 	isAnswer_What()
 }
@@ -1674,6 +1836,10 @@ type Answer_PortHolder struct {
 	PortHolder string `protobuf:"bytes,9,opt,name=port_holder,json=portHolder,proto3,oneof"`
 }
 
+type Answer_Floating struct {
+	Floating *FloatingAnswer `protobuf:"bytes,10,opt,name=floating,proto3,oneof"`
+}
+
 func (*Answer_Diff) isAnswer_What() {}
 
 func (*Answer_Error) isAnswer_What() {}
@@ -1687,6 +1853,8 @@ func (*Answer_Trace) isAnswer_What() {}
 func (*Answer_Drift) isAnswer_What() {}
 
 func (*Answer_PortHolder) isAnswer_What() {}
+
+func (*Answer_Floating) isAnswer_What() {}
 
 type ProbeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1704,7 +1872,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1884,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1897,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ProbeRequest) GetFrom() string {
@@ -1771,7 +1939,7 @@ type ProbeAnswer struct {
 
 func (x *ProbeAnswer) Reset() {
 	*x = ProbeAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1951,7 @@ func (x *ProbeAnswer) String() string {
 func (*ProbeAnswer) ProtoMessage() {}
 
 func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1964,7 @@ func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
 func (*ProbeAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ProbeAnswer) GetPorts() []*ProbedPort {
@@ -1828,7 +1996,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +2008,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +2021,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -1898,7 +2066,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2078,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2091,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -1959,7 +2127,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2139,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2152,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -2011,7 +2179,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2023,7 +2191,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2036,7 +2204,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -2068,7 +2236,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2248,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +2261,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -2183,7 +2351,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2363,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2376,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -2297,7 +2465,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\",\n" +
 	"\x0eDetachResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\x94\x03\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xd0\x03\n" +
 	"\fAgentMessage\x12*\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.swarmnet.v1.HelloH\x00R\x05hello\x126\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x16.swarmnet.v1.HeartbeatH\x00R\theartbeat\x12@\n" +
@@ -2305,8 +2473,16 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x06resync\x18\x04 \x01(\v2\x13.swarmnet.v1.ResyncH\x00R\x06resync\x120\n" +
 	"\aapplied\x18\x05 \x01(\v2\x14.swarmnet.v1.AppliedH\x00R\aapplied\x12C\n" +
 	"\x0edegraded_ports\x18\x06 \x01(\v2\x1a.swarmnet.v1.DegradedPortsH\x00R\rdegradedPorts\x12-\n" +
-	"\x06answer\x18\a \x01(\v2\x13.swarmnet.v1.AnswerH\x00R\x06answerB\t\n" +
-	"\amessage\"\x82\x01\n" +
+	"\x06answer\x18\a \x01(\v2\x13.swarmnet.v1.AnswerH\x00R\x06answer\x12:\n" +
+	"\bfloating\x18\b \x01(\v2\x1c.swarmnet.v1.FloatingReportsH\x00R\bfloatingB\t\n" +
+	"\amessage\"H\n" +
+	"\x0fFloatingReports\x125\n" +
+	"\areports\x18\x01 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"m\n" +
+	"\x0eFloatingAnswer\x12\x1c\n" +
+	"\tinterface\x18\x01 \x01(\tR\tinterface\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\fR\x04used\x12\x10\n" +
+	"\x03mac\x18\x03 \x01(\fR\x03mac\x12\x17\n" +
+	"\awhy_not\x18\x04 \x01(\tR\x06whyNot\"\x82\x01\n" +
 	"\x05Hello\x12>\n" +
 	"\vdescription\x18\x01 \x01(\v2\x1c.swarmnet.v1.NodeDescriptionR\vdescription\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12#\n" +
@@ -2329,7 +2505,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestionB\t\n" +
-	"\amessage\"\xa6\x02\n" +
+	"\amessage\"\xdf\x02\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
@@ -2338,7 +2514,9 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05trace\x18\x04 \x01(\v2\x19.swarmnet.v1.TraceRequestH\x00R\x05trace\x122\n" +
 	"\x05drift\x18\x05 \x01(\v2\x1a.swarmnet.v1.DriftQuestionH\x00R\x05drift\x12!\n" +
 	"\vtunnel_port\x18\t \x01(\rH\x00R\n" +
-	"tunnelPortB\x06\n" +
+	"tunnelPort\x127\n" +
+	"\bfloating\x18\n" +
+	" \x01(\v2\x19.swarmnet.v1.FloatingSpecH\x00R\bfloatingB\x06\n" +
 	"\x04what\"W\n" +
 	"\rDriftQuestion\x12\x12\n" +
 	"\x04wait\x18\x01 \x01(\bR\x04wait\x122\n" +
@@ -2358,7 +2536,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xcb\x02\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\x86\x03\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
@@ -2368,7 +2546,9 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05trace\x18\x05 \x01(\v2\x18.swarmnet.v1.TraceResultH\x00R\x05trace\x12.\n" +
 	"\x05drift\x18\x06 \x01(\v2\x16.swarmnet.v1.NodeDriftH\x00R\x05drift\x12!\n" +
 	"\vport_holder\x18\t \x01(\tH\x00R\n" +
-	"portHolderB\x06\n" +
+	"portHolder\x129\n" +
+	"\bfloating\x18\n" +
+	" \x01(\v2\x1b.swarmnet.v1.FloatingAnswerH\x00R\bfloatingB\x06\n" +
 	"\x04what\"\x81\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
@@ -2434,7 +2614,7 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*ReportUseRequest)(nil),      // 0: swarmnet.v1.ReportUseRequest
 	(*ReportUseResponse)(nil),     // 1: swarmnet.v1.ReportUseResponse
@@ -2445,117 +2625,125 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*DetachRequest)(nil),         // 6: swarmnet.v1.DetachRequest
 	(*DetachResponse)(nil),        // 7: swarmnet.v1.DetachResponse
 	(*AgentMessage)(nil),          // 8: swarmnet.v1.AgentMessage
-	(*Hello)(nil),                 // 9: swarmnet.v1.Hello
-	(*Heartbeat)(nil),             // 10: swarmnet.v1.Heartbeat
-	(*TaskStatuses)(nil),          // 11: swarmnet.v1.TaskStatuses
-	(*TaskStatusUpdate)(nil),      // 12: swarmnet.v1.TaskStatusUpdate
-	(*Resync)(nil),                // 13: swarmnet.v1.Resync
-	(*DegradedPorts)(nil),         // 14: swarmnet.v1.DegradedPorts
-	(*Applied)(nil),               // 15: swarmnet.v1.Applied
-	(*ManagerMessage)(nil),        // 16: swarmnet.v1.ManagerMessage
-	(*Question)(nil),              // 17: swarmnet.v1.Question
-	(*DriftQuestion)(nil),         // 18: swarmnet.v1.DriftQuestion
-	(*AskRequest)(nil),            // 19: swarmnet.v1.AskRequest
-	(*LogsQuestion)(nil),          // 20: swarmnet.v1.LogsQuestion
-	(*LogsAnswer)(nil),            // 21: swarmnet.v1.LogsAnswer
-	(*Answer)(nil),                // 22: swarmnet.v1.Answer
-	(*ProbeRequest)(nil),          // 23: swarmnet.v1.ProbeRequest
-	(*ProbeAnswer)(nil),           // 24: swarmnet.v1.ProbeAnswer
-	(*ProbedPort)(nil),            // 25: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 26: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 27: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 28: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 29: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 30: swarmnet.v1.AssignmentDelta
-	(*AddressUse)(nil),            // 31: swarmnet.v1.AddressUse
-	(*NetworkAttachment)(nil),     // 32: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 33: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 34: swarmnet.v1.Endpoint
-	(*NodeDescription)(nil),       // 35: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 36: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 37: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 38: swarmnet.v1.PartFailure
-	(*TraceRequest)(nil),          // 39: swarmnet.v1.TraceRequest
-	(*timestamppb.Timestamp)(nil), // 40: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 41: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 42: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 43: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 44: swarmnet.v1.NodeDrift
-	(*durationpb.Duration)(nil),   // 45: google.protobuf.Duration
-	(*ClusterView)(nil),           // 46: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 47: swarmnet.v1.Node
-	(*Service)(nil),               // 48: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 49: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 50: swarmnet.v1.Task
-	(*Secret)(nil),                // 51: swarmnet.v1.Secret
+	(*FloatingReports)(nil),       // 9: swarmnet.v1.FloatingReports
+	(*FloatingAnswer)(nil),        // 10: swarmnet.v1.FloatingAnswer
+	(*Hello)(nil),                 // 11: swarmnet.v1.Hello
+	(*Heartbeat)(nil),             // 12: swarmnet.v1.Heartbeat
+	(*TaskStatuses)(nil),          // 13: swarmnet.v1.TaskStatuses
+	(*TaskStatusUpdate)(nil),      // 14: swarmnet.v1.TaskStatusUpdate
+	(*Resync)(nil),                // 15: swarmnet.v1.Resync
+	(*DegradedPorts)(nil),         // 16: swarmnet.v1.DegradedPorts
+	(*Applied)(nil),               // 17: swarmnet.v1.Applied
+	(*ManagerMessage)(nil),        // 18: swarmnet.v1.ManagerMessage
+	(*Question)(nil),              // 19: swarmnet.v1.Question
+	(*DriftQuestion)(nil),         // 20: swarmnet.v1.DriftQuestion
+	(*AskRequest)(nil),            // 21: swarmnet.v1.AskRequest
+	(*LogsQuestion)(nil),          // 22: swarmnet.v1.LogsQuestion
+	(*LogsAnswer)(nil),            // 23: swarmnet.v1.LogsAnswer
+	(*Answer)(nil),                // 24: swarmnet.v1.Answer
+	(*ProbeRequest)(nil),          // 25: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 26: swarmnet.v1.ProbeAnswer
+	(*ProbedPort)(nil),            // 27: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 28: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 29: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 30: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 31: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 32: swarmnet.v1.AssignmentDelta
+	(*AddressUse)(nil),            // 33: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 34: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 35: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 36: swarmnet.v1.Endpoint
+	(*FloatingReport)(nil),        // 37: swarmnet.v1.FloatingReport
+	(*NodeDescription)(nil),       // 38: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 39: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 40: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 41: swarmnet.v1.PartFailure
+	(*TraceRequest)(nil),          // 42: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 43: swarmnet.v1.FloatingSpec
+	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 45: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 46: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 47: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 48: swarmnet.v1.NodeDrift
+	(*durationpb.Duration)(nil),   // 49: google.protobuf.Duration
+	(*ClusterView)(nil),           // 50: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 51: swarmnet.v1.Node
+	(*Service)(nil),               // 52: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 53: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 54: swarmnet.v1.Task
+	(*Secret)(nil),                // 55: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	31, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
-	32, // 1: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	33, // 2: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	34, // 3: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	9,  // 4: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
-	10, // 5: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
-	11, // 6: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
-	13, // 7: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
-	15, // 8: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
-	14, // 9: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	22, // 10: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	35, // 11: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
-	12, // 12: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	36, // 13: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	37, // 14: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	38, // 15: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	27, // 16: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	29, // 17: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	30, // 18: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	28, // 19: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
-	17, // 20: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	20, // 21: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	23, // 22: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	39, // 23: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	18, // 24: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	40, // 25: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	17, // 26: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	40, // 27: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	41, // 28: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	40, // 29: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	42, // 30: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	21, // 31: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	24, // 32: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	43, // 33: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	44, // 34: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	25, // 35: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	25, // 36: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	26, // 37: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	45, // 38: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	46, // 39: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	47, // 40: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	33, // 41: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	48, // 42: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	49, // 43: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	50, // 44: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	51, // 45: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	29, // 46: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	8,  // 47: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	2,  // 48: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	3,  // 49: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	6,  // 50: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	0,  // 51: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	23, // 52: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	19, // 53: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	16, // 54: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	5,  // 55: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	4,  // 56: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	7,  // 57: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	1,  // 58: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	24, // 59: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	22, // 60: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	54, // [54:61] is the sub-list for method output_type
-	47, // [47:54] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	33, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	34, // 1: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	35, // 2: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	36, // 3: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	11, // 4: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
+	12, // 5: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
+	13, // 6: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
+	15, // 7: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
+	17, // 8: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
+	16, // 9: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
+	24, // 10: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	9,  // 11: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
+	37, // 12: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
+	38, // 13: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	14, // 14: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
+	39, // 15: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	40, // 16: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	41, // 17: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	29, // 18: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	31, // 19: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	32, // 20: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	30, // 21: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	19, // 22: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
+	22, // 23: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	25, // 24: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	42, // 25: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	20, // 26: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	43, // 27: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	44, // 28: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	19, // 29: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	44, // 30: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	45, // 31: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	44, // 32: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	46, // 33: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	23, // 34: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	26, // 35: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	47, // 36: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	48, // 37: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	10, // 38: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	27, // 39: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	27, // 40: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	28, // 41: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	49, // 42: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	50, // 43: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	51, // 44: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	35, // 45: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	52, // 46: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	53, // 47: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	54, // 48: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	55, // 49: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	31, // 50: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	8,  // 51: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	2,  // 52: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	3,  // 53: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	6,  // 54: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	0,  // 55: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	25, // 56: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	21, // 57: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	18, // 58: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	5,  // 59: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	4,  // 60: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	7,  // 61: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	1,  // 62: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	26, // 63: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	24, // 64: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	58, // [58:65] is the sub-list for method output_type
+	51, // [51:58] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -2577,23 +2765,25 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*AgentMessage_Applied)(nil),
 		(*AgentMessage_DegradedPorts)(nil),
 		(*AgentMessage_Answer)(nil),
+		(*AgentMessage_Floating)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[16].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[18].OneofWrappers = []any{
 		(*ManagerMessage_Welcome)(nil),
 		(*ManagerMessage_Complete)(nil),
 		(*ManagerMessage_Delta)(nil),
 		(*ManagerMessage_StatusesCommitted)(nil),
 		(*ManagerMessage_Question)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[17].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[19].OneofWrappers = []any{
 		(*Question_Diff)(nil),
 		(*Question_Logs)(nil),
 		(*Question_Probe)(nil),
 		(*Question_Trace)(nil),
 		(*Question_Drift)(nil),
 		(*Question_TunnelPort)(nil),
+		(*Question_Floating)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[22].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[24].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
@@ -2601,6 +2791,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Answer_Trace)(nil),
 		(*Answer_Drift)(nil),
 		(*Answer_PortHolder)(nil),
+		(*Answer_Floating)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2608,7 +2799,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

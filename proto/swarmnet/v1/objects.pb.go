@@ -6840,7 +6840,9 @@ type ClusterView struct {
 	// Subnets of all encrypted networks. Hosts forward no packets with their addresses.
 	EncryptedSubnets []*Prefix `protobuf:"bytes,11,rep,name=encrypted_subnets,json=encryptedSubnets,proto3" json:"encrypted_subnets,omitempty"`
 	// CertificateAuthority.stage.
-	RootStage     uint32 `protobuf:"varint,20,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
+	RootStage uint32 `protobuf:"varint,20,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
+	// All floating addresses, without their labels and reports.
+	Floating      []*FloatingAddress `protobuf:"bytes,12,rep,name=floating,proto3" json:"floating,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6959,6 +6961,323 @@ func (x *ClusterView) GetRootStage() uint32 {
 	return 0
 }
 
+func (x *ClusterView) GetFloating() []*FloatingAddress {
+	if x != nil {
+		return x.Floating
+	}
+	return nil
+}
+
+// FloatingSpec has the settings of a floating address.
+type FloatingSpec struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unique among floating addresses.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Labels for filters.
+	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// IP addresses, at most one of each family. They move together, and cannot be changed.
+	Ips [][]byte `protobuf:"bytes,3,rep,name=ips,proto3" json:"ips,omitempty"`
+	// Conditions on the nodes that may hold it, as in Placement.constraints.
+	Constraints []string `protobuf:"bytes,4,rep,name=constraints,proto3" json:"constraints,omitempty"`
+	// The link that gets the addresses. Empty: the link in whose subnets they lie.
+	Interface     string `protobuf:"bytes,5,opt,name=interface,proto3" json:"interface,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingSpec) Reset() {
+	*x = FloatingSpec{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingSpec) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingSpec) ProtoMessage() {}
+
+func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingSpec.ProtoReflect.Descriptor instead.
+func (*FloatingSpec) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *FloatingSpec) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FloatingSpec) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *FloatingSpec) GetIps() [][]byte {
+	if x != nil {
+		return x.Ips
+	}
+	return nil
+}
+
+func (x *FloatingSpec) GetConstraints() []string {
+	if x != nil {
+		return x.Constraints
+	}
+	return nil
+}
+
+func (x *FloatingSpec) GetInterface() string {
+	if x != nil {
+		return x.Interface
+	}
+	return ""
+}
+
+// FloatingAddress is an address of the nodes' LAN for which one node answers at a time, its holder.
+type FloatingAddress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Revisions and times.
+	Meta *Meta `protobuf:"bytes,2,opt,name=meta,proto3" json:"meta,omitempty"`
+	// Settings.
+	Spec *FloatingSpec `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
+	// The last request to move it.
+	Move *FloatingMove `protobuf:"bytes,4,opt,name=move,proto3" json:"move,omitempty"`
+	// Reports of the nodes that hold it or fail to. The last one with an interface is that of the holder.
+	Reports       []*FloatingReport `protobuf:"bytes,5,rep,name=reports,proto3" json:"reports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingAddress) Reset() {
+	*x = FloatingAddress{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingAddress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingAddress) ProtoMessage() {}
+
+func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
+func (*FloatingAddress) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *FloatingAddress) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *FloatingAddress) GetMeta() *Meta {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
+func (x *FloatingAddress) GetSpec() *FloatingSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *FloatingAddress) GetMove() *FloatingMove {
+	if x != nil {
+		return x.Move
+	}
+	return nil
+}
+
+func (x *FloatingAddress) GetReports() []*FloatingReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+// FloatingMove is a request to move a floating address.
+type FloatingMove struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Counts the requests. The nodes act once on each.
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// Id of the node that held it at the time of the request.
+	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// Id of the node that shall hold it. Empty: any other.
+	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingMove) Reset() {
+	*x = FloatingMove{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingMove) ProtoMessage() {}
+
+func (x *FloatingMove) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
+func (*FloatingMove) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *FloatingMove) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *FloatingMove) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *FloatingMove) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+// FloatingReport says that a node holds a floating address, or why it cannot take one that has no holder.
+type FloatingReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the floating address.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// Node id.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// Time at which the managers got the report.
+	Since *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	// The link that has the addresses. Empty: the node does not hold them.
+	Interface string `protobuf:"bytes,4,opt,name=interface,proto3" json:"interface,omitempty"`
+	// What is wrong, in one line.
+	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingReport) Reset() {
+	*x = FloatingReport{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingReport) ProtoMessage() {}
+
+func (x *FloatingReport) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
+func (*FloatingReport) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *FloatingReport) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *FloatingReport) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *FloatingReport) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *FloatingReport) GetInterface() string {
+	if x != nil {
+		return x.Interface
+	}
+	return ""
+}
+
+func (x *FloatingReport) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // SandboxSpec has the user's settings of a sandbox.
 type SandboxSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6984,7 +7303,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6996,7 +7315,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7009,7 +7328,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -7106,7 +7425,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7118,7 +7437,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7131,7 +7450,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Sandbox) GetId() string {
@@ -7247,7 +7566,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7259,7 +7578,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7272,7 +7591,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -7317,7 +7636,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7329,7 +7648,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7342,7 +7661,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Claim) GetOwner() string {
@@ -7405,7 +7724,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7417,7 +7736,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7430,7 +7749,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -7476,7 +7795,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7488,7 +7807,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7501,7 +7820,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Difference) GetPart() string {
@@ -7542,7 +7861,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7554,7 +7873,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7567,7 +7886,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -8115,7 +8434,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06Origin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x10\n" +
 	"\x03via\x18\x02 \x01(\tR\x03via\x12\x12\n" +
-	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xfe\x03\n" +
+	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xb8\x04\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -8135,7 +8454,33 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"encryption\x12@\n" +
 	"\x11encrypted_subnets\x18\v \x03(\v2\x13.swarmnet.v1.PrefixR\x10encryptedSubnets\x12\x1d\n" +
 	"\n" +
-	"root_stage\x18\x14 \x01(\rR\trootStage\"\xd1\x02\n" +
+	"root_stage\x18\x14 \x01(\rR\trootStage\x128\n" +
+	"\bfloating\x18\f \x03(\v2\x1c.swarmnet.v1.FloatingAddressR\bfloating\"\xee\x01\n" +
+	"\fFloatingSpec\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12=\n" +
+	"\x06labels\x18\x02 \x03(\v2%.swarmnet.v1.FloatingSpec.LabelsEntryR\x06labels\x12\x10\n" +
+	"\x03ips\x18\x03 \x03(\fR\x03ips\x12 \n" +
+	"\vconstraints\x18\x04 \x03(\tR\vconstraints\x12\x1c\n" +
+	"\tinterface\x18\x05 \x01(\tR\tinterface\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdd\x01\n" +
+	"\x0fFloatingAddress\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
+	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12-\n" +
+	"\x04spec\x18\x03 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\x12-\n" +
+	"\x04move\x18\x04 \x01(\v2\x19.swarmnet.v1.FloatingMoveR\x04move\x125\n" +
+	"\areports\x18\x05 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"J\n" +
+	"\fFloatingMove\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\xa8\x01\n" +
+	"\x0eFloatingReport\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x120\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
+	"\tinterface\x18\x04 \x01(\tR\tinterface\x12\x18\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\"\xd1\x02\n" +
 	"\vSandboxSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04task\x18\x02 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\x12,\n" +
@@ -8328,7 +8673,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 21)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -8410,37 +8755,42 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*FormerManager)(nil),         // 77: swarmnet.v1.FormerManager
 	(*Origin)(nil),                // 78: swarmnet.v1.Origin
 	(*ClusterView)(nil),           // 79: swarmnet.v1.ClusterView
-	(*SandboxSpec)(nil),           // 80: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 81: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 82: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 83: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 84: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 85: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 86: swarmnet.v1.Encryption
-	nil,                           // 87: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 88: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 89: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 90: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 91: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 92: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 93: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 94: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 95: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 96: swarmnet.v1.Task.ServiceLabelsEntry
-	(*timestamppb.Timestamp)(nil), // 97: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 98: google.protobuf.Duration
+	(*FloatingSpec)(nil),          // 80: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 81: swarmnet.v1.FloatingAddress
+	(*FloatingMove)(nil),          // 82: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 83: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 84: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 85: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 86: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 87: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 88: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 89: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 90: swarmnet.v1.Encryption
+	nil,                           // 91: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 92: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 93: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 94: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 95: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 96: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 97: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 98: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 99: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 100: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 101: swarmnet.v1.FloatingSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 102: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 103: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	97,  // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	97,  // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	87,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	102, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	102, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	91,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	21,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	56,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	97,  // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	97,  // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	102, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	102, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	22,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	23,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -8453,13 +8803,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	6,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	21,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	21,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	88,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	89,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	90,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	92,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	93,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	94,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	29,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	21,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	21,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	91,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	95,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	22,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	30,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	31,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -8471,11 +8821,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	11,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	6,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	7,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	98,  // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	103, // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	8,   // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	9,   // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	98,  // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	92,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	103, // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	96,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 45: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	54,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	36,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -8483,10 +8833,10 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	35,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	37,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	37,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	98,  // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	103, // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	10,  // 53: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	97,  // 54: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	97,  // 55: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	102, // 54: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	102, // 55: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	22,  // 56: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	38,  // 57: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	38,  // 58: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -8497,46 +8847,46 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	43,  // 63: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	11,  // 64: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	13,  // 65: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	98,  // 66: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	98,  // 67: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	98,  // 68: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	98,  // 69: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	98,  // 70: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	98,  // 71: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	103, // 66: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	103, // 67: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	103, // 68: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	103, // 69: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	103, // 70: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	103, // 71: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
 	15,  // 72: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
 	50,  // 73: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
 	51,  // 74: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
 	52,  // 75: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	98,  // 76: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	98,  // 77: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	98,  // 78: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	98,  // 79: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	103, // 76: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	103, // 77: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	103, // 78: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	103, // 79: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
 	16,  // 80: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	93,  // 81: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	97,  // 81: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	46,  // 82: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	47,  // 83: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	44,  // 84: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	48,  // 85: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	45,  // 86: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	98,  // 87: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	103, // 87: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	58,  // 88: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	59,  // 89: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	94,  // 90: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	98,  // 90: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	60,  // 91: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	61,  // 92: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	49,  // 93: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
 	55,  // 94: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
 	53,  // 95: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
 	17,  // 96: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	98,  // 97: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	103, // 97: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
 	57,  // 98: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
 	56,  // 99: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
 	18,  // 100: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	63,  // 101: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	62,  // 102: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	95,  // 103: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	99,  // 103: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
 	11,  // 104: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	97,  // 105: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	102, // 105: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	14,  // 106: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	22,  // 107: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
 	54,  // 108: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
@@ -8544,63 +8894,70 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	35,  // 110: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	12,  // 111: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	64,  // 112: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	97,  // 113: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	97,  // 114: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	102, // 113: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	102, // 114: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	36,  // 115: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	96,  // 116: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	100, // 116: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
 	22,  // 117: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
 	67,  // 118: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
 	21,  // 119: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
 	21,  // 120: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	68,  // 121: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	98,  // 122: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	98,  // 123: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	98,  // 124: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	98,  // 125: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	86,  // 126: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	103, // 122: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	103, // 123: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	103, // 124: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	103, // 125: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	90,  // 126: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 127: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
 	0,   // 128: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	97,  // 129: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	97,  // 130: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	102, // 129: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	102, // 130: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
 	74,  // 131: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
 	22,  // 132: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
 	69,  // 133: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
 	70,  // 134: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
 	72,  // 135: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	97,  // 136: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	102, // 136: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
 	71,  // 137: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
 	73,  // 138: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	76,  // 139: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	97,  // 140: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	102, // 140: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
 	77,  // 141: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
 	72,  // 142: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	98,  // 143: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	103, // 143: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
 	32,  // 144: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	86,  // 145: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	90,  // 145: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
 	21,  // 146: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	54,  // 147: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	19,  // 148: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	36,  // 149: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	35,  // 150: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 151: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	80,  // 152: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	33,  // 153: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	35,  // 154: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	20,  // 155: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	64,  // 156: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	97,  // 157: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	97,  // 158: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	82,  // 159: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	83,  // 160: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	35,  // 161: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	85,  // 162: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	27,  // 163: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	98,  // 164: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	165, // [165:165] is the sub-list for method output_type
-	165, // [165:165] is the sub-list for method input_type
-	165, // [165:165] is the sub-list for extension type_name
-	165, // [165:165] is the sub-list for extension extendee
-	0,   // [0:165] is the sub-list for field type_name
+	81,  // 147: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	101, // 148: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	22,  // 149: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	80,  // 150: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	82,  // 151: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	83,  // 152: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	102, // 153: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	54,  // 154: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	19,  // 155: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	36,  // 156: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	35,  // 157: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 158: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	84,  // 159: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	33,  // 160: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	35,  // 161: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	20,  // 162: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	64,  // 163: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	102, // 164: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	102, // 165: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	86,  // 166: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	87,  // 167: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	35,  // 168: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	89,  // 169: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	27,  // 170: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	103, // 171: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	172, // [172:172] is the sub-list for method output_type
+	172, // [172:172] is the sub-list for method input_type
+	172, // [172:172] is the sub-list for extension type_name
+	172, // [172:172] is the sub-list for extension extendee
+	0,   // [0:172] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -8619,7 +8976,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      21,
-			NumMessages:   76,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,115 @@
+package swarmnet
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// FloatingID identifies a floating address.
+type FloatingID string
+
+// FloatingSpec has the user's settings of a floating address.
+type FloatingSpec struct {
+	Name   string
+	Labels map[string]string
+	// IPs has at most one address of each family. They move together, and cannot be changed.
+	IPs []netip.Addr
+	// Constraints are conditions on the nodes that may hold it. See ParseConstraint.
+	Constraints []string
+	// Interface is the link that gets the addresses. If it is empty, that is the link in whose subnets they lie.
+	Interface string
+}
+
+// FloatingAddress is an address of the nodes' LAN for which one node answers at a time, its holder. The nodes choose
+// the holder among themselves, so it also moves while there is no manager.
+type FloatingAddress struct {
+	ID   FloatingID
+	Meta Meta
+	Spec FloatingSpec
+	Move FloatingMove `json:",omitzero"`
+	// Reports are those of the nodes that hold the address or fail to, the newest last. Agents do not get them.
+	Reports []FloatingReport
+}
+
+// FloatingMove is the last request to move a floating address. The nodes act once on each Number.
+type FloatingMove struct {
+	Number uint64
+	From   NodeID // the holder at the time of the request
+	To     NodeID // empty: any node but From
+}
+
+// FloatingReport says that a node holds a floating address, or why it cannot take one that has no holder.
+type FloatingReport struct {
+	Address   FloatingID
+	Node      NodeID    // set by the managers
+	Since     time.Time // set by the managers
+	Interface string    // the link that has the addresses; empty if the node does not hold them
+	Problem   string
+}
+
+// Holder returns the newest report of a node that holds the address.
+func (a FloatingAddress) Holder() (FloatingReport, bool) {
+	for _, r := range slices.Backward(a.Reports) {
+		if r.Interface != "" {
+			return r, true
+		}
+	}
+	return FloatingReport{}, false
+}
+
+// Admits reports whether a node is active and meets the constraints.
+func (s FloatingSpec) Admits(n Node) bool {
+	return n.Spec.Availability == AvailabilityActive && s.Matches(n)
+}
+
+// Matches reports whether a node meets the constraints.
+func (s FloatingSpec) Matches(n Node) bool { return Placement{Constraints: s.Constraints}.Matcher()(n) }
+
+// maxFloatingConstraints bounds the constraints of a floating address, because every node gets them.
+const maxFloatingConstraints = 32
+
+// Validate checks the spec without knowledge of other objects.
+func (s FloatingSpec) Validate() error {
+	if err := checkName("floating address", s.Name, 63, true); err != nil {
+		return err
+	}
+	if err := checkLabels(s.Labels); err != nil {
+		return err
+	}
+	for _, ip := range s.IPs {
+		if !ip.IsGlobalUnicast() || ip.Is4In6() || ip.Zone() != "" {
+			return fmt.Errorf("%s cannot float: a free unicast address of the nodes' LAN is wanted", ip)
+		}
+	}
+	switch {
+	case len(s.IPs) == 0:
+		return errors.New("a floating address needs an IP address")
+	case len(s.IPs) > 2 || len(s.IPs) == 2 && s.IPs[0].Is6() == s.IPs[1].Is6():
+		return errors.New("a floating address has at most one IP address of each family: create another for the rest")
+	case len(s.Constraints) > maxFloatingConstraints:
+		return fmt.Errorf("%d constraints are too many: at most %d are possible",
+			len(s.Constraints), maxFloatingConstraints)
+	case len(s.Interface) > 15 || strings.ContainsFunc(s.Interface, func(r rune) bool {
+		return r <= ' ' || r > '~' || r == '/' || r == ':'
+	}):
+		return fmt.Errorf("%.40q is not the name of an interface, such as eth0", s.Interface)
+	}
+	for _, c := range s.Constraints {
+		if _, err := parseConstraint(c, strings.TrimSpace); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a FloatingAddress) String() string {
+	s := "address " + a.Spec.Name
+	for _, ip := range a.Spec.IPs {
+		s += " ip=" + ip.String()
+	}
+	return s
+}
