@@ -2,6 +2,7 @@ package swarmnet
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -50,6 +51,16 @@ type ClusterView struct {
 	EncryptedSubnets []netip.Prefix
 	// Floating are all floating addresses, ordered by id, without their labels and reports.
 	Floating []FloatingAddress
+}
+
+// FloatingAt returns the floating address that has an IP address.
+func (c ClusterView) FloatingAt(ip netip.Addr) (FloatingAddress, bool) {
+	for _, a := range c.Floating {
+		if slices.Contains(a.Spec.IPs, ip) {
+			return a, true
+		}
+	}
+	return FloatingAddress{}, false
 }
 
 // PeerEndpoint is an endpoint with the data of its task that other nodes need.

@@ -45,10 +45,12 @@ type FloatingMove struct {
 // FloatingReport says that a node holds a floating address, or why it cannot take one that has no holder.
 type FloatingReport struct {
 	Address   FloatingID
-	Node      NodeID    // set by the managers
-	Since     time.Time // set by the managers
-	Interface string    // the link that has the addresses; empty if the node does not hold them
+	Interface string // the link that has the addresses; empty if the node does not hold them
 	Problem   string
+	// The managers set the other fields.
+	Node     NodeID
+	NodeName string
+	Since    time.Time
 }
 
 // Holder returns the newest report of a node that holds the address.
@@ -69,9 +71,6 @@ func (s FloatingSpec) Admits(n Node) bool {
 // Matches reports whether a node meets the constraints.
 func (s FloatingSpec) Matches(n Node) bool { return Placement{Constraints: s.Constraints}.Matcher()(n) }
 
-// maxFloatingConstraints bounds the constraints of a floating address, because every node gets them.
-const maxFloatingConstraints = 32
-
 // Validate checks the spec without knowledge of other objects.
 func (s FloatingSpec) Validate() error {
 	if err := checkName("floating address", s.Name, 63, true); err != nil {
@@ -90,9 +89,6 @@ func (s FloatingSpec) Validate() error {
 		return errors.New("a floating address needs an IP address")
 	case len(s.IPs) > 2 || len(s.IPs) == 2 && s.IPs[0].Is6() == s.IPs[1].Is6():
 		return errors.New("a floating address has at most one IP address of each family: create another for the rest")
-	case len(s.Constraints) > maxFloatingConstraints:
-		return fmt.Errorf("%d constraints are too many: at most %d are possible",
-			len(s.Constraints), maxFloatingConstraints)
 	case len(s.Interface) > 15 || strings.ContainsFunc(s.Interface, func(r rune) bool {
 		return r <= ' ' || r > '~' || r == '/' || r == ':'
 	}):
@@ -110,6 +106,9 @@ func (a FloatingAddress) String() string {
 	s := "address " + a.Spec.Name
 	for _, ip := range a.Spec.IPs {
 		s += " ip=" + ip.String()
+	}
+	if r, ok := a.Holder(); ok {
+		s += " holder=" + r.NodeName
 	}
 	return s
 }

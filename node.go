@@ -169,6 +169,11 @@ type DegradedPort struct {
 	Why       string     // the program that uses it, in one line
 }
 
+// Is reports whether the degraded port is q.
+func (p DegradedPort) Is(q PortSpec) bool {
+	return p.Published == q.Published && p.Protocol == q.Protocol && (!q.Floats() || p.HostIP == q.HostIP)
+}
+
 // Compare orders ports.
 func (p DegradedPort) Compare(q DegradedPort) int {
 	return cmp.Or(cmp.Compare(p.Protocol, q.Protocol), cmp.Compare(p.Published, q.Published), p.HostIP.Compare(q.HostIP), cmp.Compare(p.Why, q.Why))

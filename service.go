@@ -72,8 +72,11 @@ type PortSpec struct {
 	// is used. Only sandboxes have such ranges.
 	PublishedTo uint16
 	Mode        PublishMode
-	HostIP      netip.Addr // host mode only; zero: every address
+	HostIP      netip.Addr // zero: every address; on the mesh it must be a floating address
 }
+
+// Floats reports whether the port is on the routing mesh, but on one floating address only.
+func (p PortSpec) Floats() bool { return p.Mode == PublishIngress && p.HostIP.IsValid() }
 
 func (p PortSpec) String() string {
 	s := strconv.Itoa(int(p.Target)) + "/" + p.Protocol.String()

@@ -107,7 +107,7 @@ func (s ServiceSpec) validatePorts() error {
 			return fmt.Errorf("port %s is published on the routing mesh, which endpoint mode dnsrr does not take part in: publish it with mode=host or choose vip", p)
 		case p.PublishedTo != 0:
 			return fmt.Errorf("port %s is to be one of several, which a sandbox can ask for and a service cannot: name one", p)
-		case p.HostIP.IsValid() && p.Mode != PublishHost:
+		case p.Floats() && !p.HostIP.IsGlobalUnicast():
 			return fmt.Errorf("port %s asks for the host address %s: that takes mode=host", p, p.HostIP)
 		}
 		for _, q := range byNumber[p.Published] {
@@ -125,7 +125,7 @@ func (s ServiceSpec) validatePorts() error {
 // Clashes reports whether two ports cannot be published at the same time. This is the case if protocol and number are
 // equal and the ports are not bound to different addresses of the host.
 func (p PortSpec) Clashes(q PortSpec) bool {
-	bound := func(p PortSpec) bool { return p.Mode == PublishHost && p.HostIP.IsValid() && !p.HostIP.IsUnspecified() }
+	bound := func(p PortSpec) bool { return p.HostIP.IsValid() && !p.HostIP.IsUnspecified() }
 	apart := bound(p) && bound(q) && p.HostIP != q.HostIP
 	some := p.PublishedTo != 0 || q.PublishedTo != 0 // the port is chosen later, and then from the free ones
 	return p.Published == q.Published && p.Protocol == q.Protocol && !apart && !some

@@ -15,7 +15,7 @@ import (
 func (a *app) inspectAnyCmd(kind string) *cobra.Command {
 	var verbose bool
 	var cmd *cobra.Command
-	kinds := slices.Concat(ops.Kinds, []string{"secret", "config"})
+	kinds := slices.Concat(ops.Kinds, []string{"secret", "config", "address"})
 	get := func(ctx context.Context, ref string) (any, error) {
 		switch kind {
 		case "":
@@ -24,6 +24,8 @@ func (a *app) inspectAnyCmd(kind string) *cobra.Command {
 			return a.inspectSecret(cmd, swarmnet.KindSecret, ref)
 		case "config":
 			return a.inspectSecret(cmd, swarmnet.KindConfig, ref)
+		case "address":
+			return a.inspectAddress(ctx, ref)
 		}
 		return a.ops().Inspect(ctx, kind, ref, verbose)
 	}
@@ -38,7 +40,8 @@ also a sandbox, with the same id, and the beginning of its name is enough.
 
 Like docker inspect, with swarmnet's own fields beside docker's. State is a word in JSON. Templates
 also have .State.Running and docker's other fields below it.`
-	cmd.Flags().StringVar(&kind, "type", kind, "sandbox (or container), network, service, task, node, secret or config")
+	cmd.Flags().StringVar(&kind, "type", kind,
+		"sandbox (or container), network, service, task, node, secret, config or address")
 	a.mustCompleteFlag(cmd, "type", completeValues(kinds...))
 	addVerbose(cmd, &verbose)
 	cmd.PreRunE = func(*cobra.Command, []string) error {

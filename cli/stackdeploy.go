@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +68,16 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 	if err != nil {
 		return err
 	}
+	var listErr error
+	addresses := sync.OnceValue(func() (c swarmnet.ClusterView) {
+		c.Floating, listErr = a.ops().FloatingAddresses(ctx)
+		return c
+	})
+	doc.Floats = func(ip netip.Addr) bool { _, ok := addresses().FloatingAt(ip); return ok }
 	s, err := doc.Stack(name)
+	if listErr != nil {
+		return listErr
+	}
 	if err := a.tellProblems(doc.Warnings(), err); err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func degradedOf(t swarmnet.Task, nodes []nodeInfo) []degraded {
 	for _, n := range nodes {
 		for _, d := range n.Degraded {
 			about := func(p swarmnet.PortSpec) bool {
-				return p.Published == d.Published && p.Protocol == d.Protocol && (p.Mode == swarmnet.PublishIngress || t.Node == n.ID)
+				return d.Is(p) && (p.Mode == swarmnet.PublishIngress || t.Node == n.ID)
 			}
 			if slices.ContainsFunc(t.Ports, about) {
 				out = append(out, degraded{d, n.ID, n.Name()})

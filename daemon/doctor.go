@@ -269,7 +269,7 @@ func addClusterData(c *look.Config, set swarmnet.AssignmentSet) {
 	}
 	for _, v := range set.Services {
 		for _, p := range v.IngressPorts() {
-			if p.Protocol == swarmnet.TCP && p.Published != 0 {
+			if p.Protocol == swarmnet.TCP && p.Published != 0 && !p.Floats() {
 				c.Published = append(c.Published, p.Published)
 			}
 		}

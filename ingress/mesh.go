@@ -142,6 +142,9 @@ func (b *meshBuilder) claim(by changes.Owner, p swarmnet.PortSpec) *Port {
 		}
 	}
 	port := &Port{Service: by.Service, Task: by.Task, Protocol: p.Protocol, Published: p.Published, Mode: p.Mode, HostIP: k.HostIP}
+	if k.HostIP.IsValid() {
+		_, port.Floating = b.set.Cluster.FloatingAt(k.HostIP)
+	}
 	b.ports[k] = port
 	return port
 }

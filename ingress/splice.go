@@ -95,7 +95,7 @@ func compareVIPs(a, b VIP) int { return a.Addr.Compare(b.Addr) }
 // Equal reports whether two ports are equal. It is fast if they share memory.
 func (p Port) Equal(q Port) bool {
 	return p.Published == q.Published && p.Protocol == q.Protocol && p.Service == q.Service && p.Task == q.Task && p.Mode == q.Mode && p.HostIP == q.HostIP &&
-		p.BoundElsewhere == q.BoundElsewhere &&
+		p.BoundElsewhere == q.BoundElsewhere && p.Floating == q.Floating &&
 		ordered.EqualLists(p.Backends, q.Backends) && ordered.EqualLists(p.Draining, q.Draining) && ordered.EqualLists(p.Lost, q.Lost)
 }
 

@@ -52,6 +52,15 @@ func (m *Manager) TunnelPortHolders() (holder controlapi.HolderFunc, done func()
 	}, done
 }
 
+// FloatingProbes returns a function that asks a node about a floating address. done closes its connections.
+func (m *Manager) FloatingProbes() (probe controlapi.FloatingFunc, done func()) {
+	ask, done := m.askNodes()
+	return func(ctx context.Context, n swarmnet.Node, spec *pb.FloatingSpec) (*pb.FloatingAnswer, error) {
+		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Floating{Floating: spec}})
+		return a.GetFloating(), err
+	}, done
+}
+
 // askFunc sends a question to a node, through the manager that holds the node's session.
 type askFunc func(context.Context, swarmnet.Node, *pb.Question) (*pb.Answer, error)
 

@@ -12,8 +12,11 @@ import (
 	"github.com/swarmnet/swarmnet/ingress"
 )
 
-// ofNode reports whether an address belongs to a node itself.
-func (t *tracer) ofNode(a netip.Addr) bool { return t.nodeAt(a) != "" }
+// ofNode reports whether an address belongs to a node itself, or floats among them.
+func (t *tracer) ofNode(a netip.Addr) bool {
+	_, floats := t.set.Cluster.FloatingAt(a)
+	return floats || t.nodeAt(a) != ""
+}
 
 func (t *tracer) nodeAt(a netip.Addr) swarmnet.NodeID {
 	for _, id := range sorted(t.set.Nodes) {
@@ -27,11 +30,16 @@ func (t *tracer) nodeAt(a netip.Addr) swarmnet.NodeID {
 // published traces the path to a published port at a node's address. The zero address means this node.
 func (t *tracer) published(at netip.Addr) {
 	node := t.set.Self
-	if at.IsValid() {
+	floating, floats := t.set.Cluster.FloatingAt(at)
+	if at.IsValid() && !floats {
 		node = t.nodeAt(at)
 	}
+	owner, is := "node "+t.node(node), "node "+t.node(node)+" itself"
+	if floats {
+		owner, is = "address "+floating.Spec.Name, "the floating address "+floating.Spec.Name
+	}
 	if t.port == 0 {
-		if t.ok("address", fmt.Sprintf("%s is node %s itself", at, t.node(node))) {
+		if t.ok("address", fmt.Sprintf("%s is %s", at, is)) {
 			t.connect(at, 0, "the way out of this host: see `swarmnet doctor`")
 		}
 		return
@@ -41,7 +49,7 @@ func (t *tracer) published(at netip.Addr) {
 		return p.Published == t.port && p.Protocol == swarmnet.TCP && (!p.HostIP.IsValid() || !at.IsValid() || p.HostIP == at) &&
 			(node == t.set.Self || p.Mode == swarmnet.PublishIngress)
 	}
-	what := fmt.Sprintf("port %d/tcp of node %s", t.port, t.node(node))
+	what := fmt.Sprintf("port %d/tcp of %s", t.port, owner)
 	i := slices.IndexFunc(mesh.Ports, match)
 	if i < 0 {
 		t.fail("port", what, t.unpublished(mesh, node))
@@ -56,7 +64,7 @@ func (t *tracer) published(at netip.Addr) {
 	if !t.ok("port", found+": "+t.portBackends(mesh, p)) {
 		return
 	}
-	to := at
+	to := cmp.Or(at, p.HostIP)
 	if !to.IsValid() {
 		to = t.set.Nodes[t.set.Self].Description.VTEP
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/ipam"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -32,6 +33,9 @@ func (s *snapshot) tables() tables {
 	}
 	for _, service := range s.services {
 		t.put("service", short(service.ID), serviceOf(service))
+	}
+	for _, a := range s.floating {
+		t.put("address", short(a.ID), addressOf(a))
 	}
 	held := s.heldAddrs()
 	for _, n := range s.networks {
@@ -83,6 +87,21 @@ func serviceOf(s serviceWithStatus) object {
 	return serviceHealth(s).addTo(object{
 		"name": s.Spec.Name, "mode": s.Spec.Mode.String(), "running": s.Running, "desired": s.Desired,
 		"ports": ports, "networks": networks, "checked": s.Spec.Task.Health != nil, "update": s.Update.Message,
+	})
+}
+
+func addressOf(a swarmnet.FloatingAddress) object {
+	h := health{level: good, state: "held"}
+	holder, held := a.Holder()
+	switch problem := ops.FloatingProblem(a); {
+	case !held:
+		h.report(failed, "no holder", problem)
+	case problem != "":
+		h.report(warning, "in doubt", problem)
+	}
+	return h.addTo(object{
+		"name": a.Spec.Name, "ips": a.Spec.IPs, "constraints": a.Spec.Constraints,
+		"node": short(holder.Node), "interface": holder.Interface, "since": holder.Since.UnixMilli(),
 	})
 }
 

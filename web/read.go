@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -27,6 +28,7 @@ type snapshot struct {
 	nodes     []swarmnet.Node
 	networks  []swarmnet.Network
 	services  []serviceWithStatus
+	floating  []swarmnet.FloatingAddress
 	tasks     []swarmnet.Task
 	endpoints []swarmnet.Endpoint
 }
@@ -61,6 +63,7 @@ func (a api) read(ctx context.Context, last *snapshot) (*snapshot, error) {
 	g.Go(func() (err error) { s.nodes, err = a.nodes(ctx); return err })
 	g.Go(func() (err error) { s.networks, err = a.networks(ctx); return err })
 	g.Go(func() (err error) { s.services, err = a.services(ctx); return err })
+	g.Go(func() (err error) { s.floating, err = ops.ListFloatingAddresses(ctx, a.control); return err })
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}

@@ -44,7 +44,8 @@ func publishShort(s string) ([]swarmnet.PortSpec, error) {
 		published, target, hasPublished = spec[:i], spec[i+1:], true
 	}
 	if strings.Contains(published, ":") {
-		return nil, fmt.Errorf("an address can only be given for host mode: use mode=host,ip=ADDRESS,published=PORT,target=PORT")
+		return nil, fmt.Errorf("an address needs the long form: ip=ADDRESS,published=PORT,target=PORT, " +
+			"with mode=host unless it is a floating address")
 	}
 	if hasPublished && published == "" {
 		return nil, fmt.Errorf("the published port is missing: [PUB:]TARGET[/PROTO] is wanted")
@@ -91,8 +92,8 @@ func publishLong(s string, expand expander) ([]swarmnet.PortSpec, error) {
 	switch {
 	case target == "":
 		return nil, fmt.Errorf("target is missing")
-	case base.HostIP.IsValid() && base.Mode != swarmnet.PublishHost:
-		return nil, fmt.Errorf("ip goes with mode=host only: the mesh answers on every address")
+	case base.Floats() && !base.HostIP.IsGlobalUnicast():
+		return nil, fmt.Errorf("ip=%s takes mode=host: on the mesh, ip names a floating address", base.HostIP)
 	}
 	return expand(base, published, target)
 }

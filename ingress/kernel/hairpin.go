@@ -115,6 +115,9 @@ func staleHairpin(m ingress.Mesh, ports []ingress.Port, host []netip.Addr) func(
 	tasks := tasksByAddr(m)
 	udp := map[netip.AddrPort]bool{} // the zero address stands for all addresses
 	for _, p := range ports {
+		if p.Floating {
+			at[p.HostIP] = true
+		}
 		if p.Protocol == swarmnet.UDP && len(p.Backends) > 0 {
 			udp[netip.AddrPortFrom(p.HostIP, p.Published)] = true
 		}

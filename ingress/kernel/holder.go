@@ -61,10 +61,10 @@ func (h *Holder) Hold(ports []ingress.Port) ([]ingress.Port, error) {
 				h.held[k] = nothing{}
 			}
 			if h.held[k] == nil {
-				sock, err := bind(k)
+				sock, err := bind(k, p.Floating)
 				for errors.Is(err, syscall.EADDRINUSE) && time.Since(h.released[k.Published]) < hostport.FreedWithin {
 					time.Sleep(time.Millisecond)
-					sock, err = bind(k)
+					sock, err = bind(k, p.Floating)
 				}
 				if errors.Is(err, syscall.EADDRINUSE) {
 					if sock = h.bindPartial(k); sock != nil {
@@ -144,17 +144,23 @@ func (h *Holder) Degraded() map[ingress.PortKey]error {
 	return maps.Clone(h.degraded)
 }
 
-func bind(k ingress.PortKey) (io.Closer, error) {
+// bind binds a port. If its address floats, the host need not have it.
+func bind(k ingress.PortKey, floats bool) (io.Closer, error) {
 	host := ""
 	if k.HostIP.IsValid() {
 		host = k.HostIP.String()
 	}
 	addr := net.JoinHostPort(host, strconv.Itoa(int(k.Published)))
-	var lc net.ListenConfig
+	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
+		if closed := c.Control(func(fd uintptr) { err = freeBind(int(fd), floats) }); closed != nil {
+			return closed
+		}
+		return err
+	}}
 	switch k.Protocol {
 	case swarmnet.TCP:
 		// Bind the port but do not listen. Until the rules exist, clients then get a refusal and need not wait.
-		sock, err := bindTCP(k)
+		sock, err := bindTCP(k, floats)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			// The address may only be in use by connections in TIME_WAIT. A listener, which sets SO_REUSEADDR, can
 			// still bind it.
@@ -164,11 +170,19 @@ func bind(k ingress.PortKey) (io.Closer, error) {
 	case swarmnet.UDP:
 		return lc.ListenPacket(context.Background(), "udp", addr)
 	}
-	return bindSCTP(k)
+	return bindSCTP(k, floats)
+}
+
+// freeBind lets a socket of either family bind an address that the host lacks, if on is set.
+func freeBind(fd int, on bool) error {
+	if !on {
+		return nil
+	}
+	return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_FREEBIND, 1)
 }
 
 // bindTCP binds a port without SO_REUSEADDR. Then no other program can bind it, with or without that option.
-func bindTCP(k ingress.PortKey) (io.Closer, error) {
+func bindTCP(k ingress.PortKey, floats bool) (io.Closer, error) {
 	family := unix.AF_INET6 // the wildcard address of both families
 	if k.HostIP.Is4() {
 		family = unix.AF_INET
@@ -197,6 +211,9 @@ func bindTCP(k ingress.PortKey) (io.Closer, error) {
 		err = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0)
 	}
 	if err == nil {
+		err = freeBind(fd, floats)
+	}
+	if err == nil {
 		err = unix.Bind(fd, sa)
 	}
 	if err != nil {
@@ -208,7 +225,7 @@ func bindTCP(k ingress.PortKey) (io.Closer, error) {
 
 // bindSCTP binds an SCTP port, which package net cannot. If the kernel has no SCTP, no program can bind the port, and
 // nothing needs to be done.
-func bindSCTP(k ingress.PortKey) (io.Closer, error) {
+func bindSCTP(k ingress.PortKey, floats bool) (io.Closer, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, unix.IPPROTO_SCTP)
 	if err != nil {
 		return nothing{}, nil
@@ -217,7 +234,14 @@ func bindSCTP(k ingress.PortKey) (io.Closer, error) {
 	if k.HostIP.Is4() {
 		sa.Addr = k.HostIP.As4()
 	}
-	if err := unix.Bind(fd, sa); err != nil {
+	if k.HostIP.Is6() && floats { // the wildcard of IPv4 would keep the port from other floating addresses
+		unix.Close(fd)
+		return nothing{}, nil
+	}
+	if err = freeBind(fd, floats); err == nil {
+		err = unix.Bind(fd, sa)
+	}
+	if err != nil {
 		unix.Close(fd)
 		return nil, err
 	}

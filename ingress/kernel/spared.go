@@ -34,7 +34,7 @@ func (h *Holder) bindPartial(k ingress.PortKey) io.Closer {
 		return nil
 	}
 	k.HostIP = netip.AddrFrom4([4]byte{127, 77, 0, 1}) // any one address keeps others from binding the wildcard
-	sock, err := bind(k)
+	sock, err := bind(k, false)
 	if err != nil {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -47,6 +48,9 @@ type Options struct {
 
 // Document is the merged content of stack files, with all values in their long forms.
 type Document struct {
+	// Floats reports whether an address is a floating address of the cluster. It is nil if no cluster is asked.
+	Floats func(netip.Addr) bool
+
 	r    *reader
 	root *node
 }

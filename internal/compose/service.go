@@ -166,9 +166,14 @@ func (b *builder) ports(service *node) (out []port) {
 		switch {
 		case !p.addr.IsValid() || p.addr.IsUnspecified():
 			p.addr = netip.Addr{}
+		case p.PublishMode == swarm.PortConfigPublishModeHost:
+		case p.addr.IsGlobalUnicast() && b.floats != nil && b.floats(p.addr):
+			p.PublishMode = swarm.PortConfigPublishModeIngress
 		case p.PublishMode == swarm.PortConfigPublishModeIngress:
-			b.refuse(n.Place, "the routing mesh answers on every address: leave host_ip out, or write mode host")
-		case p.PublishMode == "":
+			if b.floats != nil || !p.addr.IsGlobalUnicast() {
+				b.refuse(n.Place, "%s is no floating address: create one, leave host_ip out, or write mode host", p.addr)
+			}
+		default:
 			p.PublishMode = swarm.PortConfigPublishModeHost
 			b.warn(n.Place, "published at %s in host mode, so only on nodes with a task; Docker opens it to all",
 				p.addr)

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -55,6 +56,7 @@ type Need struct {
 
 // builder is the state of Document.Stack.
 type builder struct {
+	floats func(netip.Addr) bool
 	*reader
 	root     *node
 	name     string
@@ -65,6 +67,7 @@ type builder struct {
 // Stack returns the objects for a stack with a name. It reads no secrets or configs. The error is of type Problems.
 func (d *Document) Stack(name string) (Stack, error) {
 	b := builder{reader: d.r, root: d.root, name: name, networks: map[string]Place{}, secrets: map[*node]bool{}}
+	b.floats = d.Floats
 	out := Stack{Name: name}
 	for _, key := range d.root.get("services").names() {
 		n := d.root.get("services", key)

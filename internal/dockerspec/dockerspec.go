@@ -40,6 +40,13 @@ func FromDocker(d swarm.ServiceSpec, old swarmnet.ServiceSpec) (swarmnet.Service
 func merge(spec, old swarmnet.ServiceSpec) swarmnet.ServiceSpec {
 	seen := (&reader{onHost: old.Task.Container == nil}).service(ToDocker(old))
 	spec.Ports = keepElements(spec.Ports, seen.Ports, old.Ports)
+	for i, p := range spec.Ports { // a port with another target must not open on all addresses
+		for _, q := range old.Ports {
+			if q.Published != 0 && !p.HostIP.IsValid() && p.Mode == q.Mode && p.Clashes(q) {
+				spec.Ports[i].HostIP = q.HostIP
+			}
+		}
+	}
 	spec.Task.Mounts = keepElements(spec.Task.Mounts, seen.Task.Mounts, old.Task.Mounts)
 	if reflect.DeepEqual(spec.Task.Secrets, seen.Task.Secrets) {
 		spec.Task.Secrets = old.Task.Secrets

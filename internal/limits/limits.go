@@ -5,6 +5,7 @@ package limits
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -22,6 +23,8 @@ const (
 	maxPools        = 256
 	maxHosts        = 4096
 	maxCommandBytes = 2 << 20 // the usual ARG_MAX
+
+	maxConstraintBytes = 1 << 10 // of a floating address: every change of a node's assignments has them
 )
 
 // MaxTasks returns the number of tasks from which the planners begin no further slot. The managers' budget keeps a
@@ -54,6 +57,11 @@ func Cluster(s swarmnet.ClusterSpec) Sizes {
 }
 
 func Node(s swarmnet.NodeSpec) Sizes { return labels(s.Labels) }
+
+func Floating(s swarmnet.FloatingSpec) Sizes {
+	constraints := size{"bytes of constraints", len(strings.Join(s.Constraints, "")), maxConstraintBytes}
+	return append(labels(s.Labels), constraints)
+}
 
 func Secret(s swarmnet.Secret) Sizes { return labels(s.Labels) }
 

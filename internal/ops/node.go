@@ -78,14 +78,7 @@ func (n Node) Self() bool { return n.self }
 
 // InspectNode returns a Node, or only a swarmnet.Node if it has been removed meanwhile.
 func (c Client) InspectNode(ctx context.Context, ref string) (any, error) {
-	control, err := c.control(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if ref, err = c.ResolveSelf(ctx, ref); err != nil {
-		return nil, err
-	}
-	m, err := control.GetNode(ctx, &pb.ObjectRef{Ref: ref})
+	m, err := c.GetNode(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
@@ -99,6 +92,18 @@ func (c Client) InspectNode(ctx context.Context, ref string) (any, error) {
 		}
 	}
 	return wire.NodeFromProto(m)
+}
+
+// GetNode returns the node that ref refers to, which may be "self".
+func (c Client) GetNode(ctx context.Context, ref string) (*pb.Node, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if ref, err = c.ResolveSelf(ctx, ref); err != nil {
+		return nil, err
+	}
+	return control.GetNode(ctx, &pb.ObjectRef{Ref: ref})
 }
 
 // ChangeNode reads a node's spec, changes it and writes the changed fields back. The write fails if the spec has been

@@ -144,7 +144,7 @@ func (p *Plan) complete(s *service) {
 func (p *Plan) checkPorts(planned map[string]*service) {
 	type holder struct {
 		name  string
-		host  bool
+		port  swarmnet.PortSpec
 		until *service // nil if it keeps the port
 	}
 	number := func(p swarmnet.PortSpec) swarmnet.PortSpec {
@@ -156,7 +156,7 @@ func (p *Plan) checkPorts(planned map[string]*service) {
 			continue
 		}
 		for _, port := range slices.Concat(s.Spec.Ports, s.Ports) {
-			h := holder{s.Spec.Name, port.Mode == swarmnet.PublishHost, planned[strings.ToLower(s.Spec.Name)]}
+			h := holder{s.Spec.Name, port, planned[strings.ToLower(s.Spec.Name)]}
 			if h.until != nil && slices.ContainsFunc(h.until.Spec.Ports, func(q swarmnet.PortSpec) bool {
 				return q.Published == 0 && q.Target == port.Target && port.Published >= swarmnet.FirstDynamicPort
 			}) {
@@ -167,7 +167,7 @@ func (p *Plan) checkPorts(planned map[string]*service) {
 	}
 	for _, s := range p.services {
 		for _, port := range s.Spec.Ports {
-			h := holder{s.Spec.Name, port.Mode == swarmnet.PublishHost, nil}
+			h := holder{s.Spec.Name, port, nil}
 			holders[number(port)] = append(holders[number(port)], h)
 		}
 	}
@@ -175,7 +175,8 @@ func (p *Plan) checkPorts(planned map[string]*service) {
 	for _, s := range p.services {
 		for _, port := range s.Spec.Ports {
 			others := only(holders[number(port)], func(h holder) bool {
-				return port.Published != 0 && h.name != s.Spec.Name && !(h.host && port.Mode == swarmnet.PublishHost)
+				onHosts := h.port.Mode == swarmnet.PublishHost && port.Mode == swarmnet.PublishHost
+				return port.Published != 0 && h.name != s.Spec.Name && !onHosts && port.Clashes(h.port)
 			})
 			why := ""
 			for _, h := range others {

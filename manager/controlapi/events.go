@@ -116,6 +116,10 @@ func setObject(e *pb.Event, v *state.State) {
 		if o, ok := v.Task(swarmnet.TaskID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Task{Task: wire.TaskToProto(o)}
 		}
+	case state.KindFloating:
+		if o, ok := v.FloatingAddress(swarmnet.FloatingID(e.GetId())); now(o.Meta, ok) {
+			e.Object = &pb.Event_Address{Address: wire.FloatingAddressToProto(o)}
+		}
 	case state.KindEndpoint:
 		if o, ok := v.Endpoint(swarmnet.EndpointID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Endpoint{Endpoint: wire.EndpointToProto(o)}

@@ -149,6 +149,10 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 		}
 	}
 	slices.Sort(v.Managers)
+	for a := range s.FloatingAddresses() {
+		a.Spec.Labels = nil
+		v.Floating = append(v.Floating, swarmnet.FloatingAddress{ID: a.ID, Spec: a.Spec, Move: a.Move})
+	}
 	for n := range s.Networks() {
 		if n.Spec.Attachable && n.Allocated() {
 			spec := swarmnet.NetworkSpec{Name: n.Spec.Name, Driver: n.Spec.Driver, Internal: n.Spec.Internal}

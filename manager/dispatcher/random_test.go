@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"reflect"
 	"slices"
 	"testing"
@@ -64,6 +65,7 @@ func noteCases(seen map[string]bool, s *state.State, set swarmnet.AssignmentSet,
 	_, mesh := s.IngressNetwork()
 	note("a node that leaves a set without the mesh", !mesh && len(d.RemovedNodes) > 0)
 	note("a network that leaves a set with the mesh", mesh && len(d.RemovedNetworks) > 0)
+	note("a moved floating address", len(set.Cluster.Floating) > 0 && set.Cluster.Floating[0].Move.Number > 0)
 	note("a secret that leaves a set", len(d.RemovedSecrets) > 0)
 	var hidden, encrypted, labels, member bool
 	for _, id := range d.RemovedEndpoints {
@@ -115,6 +117,9 @@ func (h *history) try(cmds ...state.Command) {
 func (h *history) next() {
 	h.now = h.now.Add(time.Duration(h.rnd.IntN(1500)) * time.Millisecond)
 	service := h.changeService
+	if h.chance(8) {
+		h.try(h.changeFloating())
+	}
 	h.try(pick(h, h.changeNode, h.changeNode, h.changeNetwork, service, service, h.changeTask, h.changeTask, h.other)())
 	if !h.chance(4) {
 		h.try(planner.Plan(h.s, h.now)...)
@@ -153,6 +158,20 @@ func (h *history) changeNode() state.Command {
 		state.Acknowledge{Node: n.ID, Epoch: n.Epoch, Revision: h.s.Revision()},
 		state.SetNodeCert{ID: n.ID, Role: n.Role, Serial: "1", RootStage: uint32(h.rnd.IntN(2))},
 		state.UpdateNode{ID: n.ID, Spec: swarmnet.NodeSpec{Labels: map[string]string{"zone": pick(h, "a", "b")}}})
+}
+
+func (h *history) changeFloating() state.Command {
+	spec := swarmnet.FloatingSpec{
+		Name: "front", IPs: []netip.Addr{netip.MustParseAddr("192.0.2.100")}, Interface: pick(h, "", "eth0"),
+	}
+	a, r := h.s.FindFloating(spec.Name)
+	if r != nil {
+		return state.CreateFloating{Address: swarmnet.FloatingAddress{ID: swarmnet.FloatingID(h.newID()), Spec: spec}}
+	}
+	n, _ := h.s.Node(id[swarmnet.NodeID](pick(h, nodeNames...)))
+	held := []swarmnet.FloatingReport{{Address: a.ID, Interface: "eth0"}}
+	return pick[state.Command](h, state.UpdateFloating{ID: a.ID, Spec: spec}, state.MoveFloating{ID: a.ID},
+		state.ReportFloating{Node: n.ID, Epoch: n.Epoch, Reports: held}, state.RemoveFloating{ID: a.ID})
 }
 
 func (h *history) changeNetwork() state.Command {

@@ -22,6 +22,8 @@ type reports struct {
 	node      swarmnet.NodeID
 	epoch     uint64
 	committed chan uint64 // number of messages whose reports are committed; holds only the newest number
+	// Each stream starts with reports that the state may have already. Once one was queued, the state may lag behind.
+	queuedPorts, queuedFloating bool
 
 	mu      sync.Mutex
 	pending []state.Command
@@ -65,10 +67,34 @@ func (r *reports) ports(m *pb.DegradedPorts) error {
 		ports[i].Why = truncate(ports[i].Why)
 	}
 	failures := wire.PartFailuresFromProto(m.GetFailures())
-	if n, ok := r.backend.View().Node(r.node); ok && slices.Equal(n.Degraded, ports) && slices.Equal(n.Failures, failures) {
-		return nil // unchanged: each new stream starts with this report
+	n, ok := r.backend.View().Node(r.node)
+	if ok && !r.queuedPorts && slices.Equal(n.Degraded, ports) && slices.Equal(n.Failures, failures) {
+		return nil
 	}
+	r.queuedPorts = true
 	return r.put([]state.Command{state.ReportPorts{Node: r.node, Epoch: r.epoch, Ports: ports, Failures: failures}}, 0)
+}
+
+// floating queues a report about floating addresses.
+func (r *reports) floating(m *pb.FloatingReports) error {
+	v := r.backend.View()
+	sent, err := wire.FloatingReportsFromProto(m.GetReports())
+	if err != nil {
+		return status.Errorf(codes.InvalidArgument, "the report of floating addresses is malformed: %v", err)
+	}
+	var known []swarmnet.FloatingReport
+	for a := range v.FloatingAddresses() {
+		if i := slices.IndexFunc(sent, func(f swarmnet.FloatingReport) bool { return f.Address == a.ID }); i >= 0 {
+			known = append(known, swarmnet.FloatingReport{
+				Address: a.ID, Interface: truncate(sent[i].Interface), Problem: truncate(sent[i].Problem),
+			})
+		}
+	}
+	if !r.queuedFloating && v.Reported(r.node, known) {
+		return nil
+	}
+	r.queuedFloating = true
+	return r.put([]state.Command{state.ReportFloating{Node: r.node, Epoch: r.epoch, Reports: known}}, 0)
 }
 
 func (r *reports) put(batch []state.Command, messages uint64) error {

@@ -151,6 +151,8 @@ func (ss *session) receive(ctx context.Context, m *pb.AgentMessage) error {
 		return ss.reports.add(m.GetTaskStatuses())
 	case m.GetDegradedPorts() != nil:
 		return ss.reports.ports(m.GetDegradedPorts())
+	case m.GetFloating() != nil:
+		return ss.reports.floating(m.GetFloating())
 	case m.GetResync() != nil:
 		return ss.send(ctx, ss.complete)
 	case m.GetAnswer() != nil:

@@ -175,7 +175,7 @@ func everything(states ...*state.State) []state.Ref {
 // follow notes a written object, and the tasks and endpoints whose assignments depend on it.
 func (b *stepper) follow(r state.Ref) {
 	switch r.Kind {
-	case state.KindCluster:
+	case state.KindCluster, state.KindFloating:
 		b.cluster = true
 	case state.KindSecret:
 		b.allTasks = true

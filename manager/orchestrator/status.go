@@ -282,9 +282,8 @@ func notApplied(f swarmnet.PartFailure) string {
 
 // publishes reports whether the service should have a port on a node.
 func (c *convergence) publishes(node swarmnet.NodeID, d swarmnet.DegradedPort) bool {
-	same := func(p swarmnet.PortSpec) bool { return p.Published == d.Published && p.Protocol == d.Protocol }
-	return slices.ContainsFunc(c.IngressPorts(), same) || slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool {
-		return t.Node == node && t.Wanted() && slices.ContainsFunc(t.Ports, same)
+	return slices.ContainsFunc(c.IngressPorts(), d.Is) || slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool {
+		return t.Node == node && t.Wanted() && slices.ContainsFunc(t.Ports, d.Is)
 	})
 }
 

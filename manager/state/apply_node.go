@@ -220,6 +220,7 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 	for _, t := range x.standalone(n.ID) {
 		x.detach(t, "")
 	}
+	x.setReports(n, nil)
 	remove[swarmnet.Node](x, n.ID)
 	x.rotateTunnelKeys()
 	x.expireGossipKeys()

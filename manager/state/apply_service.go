@@ -86,6 +86,9 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 	if r := x.checkExternal(s); r != nil {
 		return r
 	}
+	if r := x.checkFloatingPorts(id, s.Ports); r != nil {
+		return r
+	}
 	return x.checkPorts(id, s.Ports)
 }
 
@@ -111,7 +114,7 @@ func (x *tx) checkOnHost(s swarmnet.ServiceSpec) *Rejection {
 }
 
 // checkPorts refuses ports that another service publishes. Services may share a port in host mode, because the
-// scheduler places their tasks on different nodes.
+// scheduler places their tasks on different nodes, and on the mesh if they publish it on different addresses.
 func (x *tx) checkPorts(id swarmnet.ServiceID, ports []swarmnet.PortSpec) *Rejection {
 	for _, p := range ports {
 		if p.Published == 0 {
@@ -124,6 +127,9 @@ func (x *tx) checkPorts(id swarmnet.ServiceID, ports []swarmnet.PortSpec) *Rejec
 				continue
 			}
 			v, _ := x.s.Service(swarmnet.ServiceID(other))
+			if !slices.ContainsFunc(v.Spec.Ports, p.Clashes) && !slices.ContainsFunc(v.Ports, p.Clashes) {
+				continue
+			}
 			return reject(FailedPrecondition, "port %d/%s is in use by service %s: choose another", p.Published, p.Protocol, v.Spec.Name).because(wire.ReasonInUse).about(v).field("ports")
 		}
 	}
@@ -211,7 +217,7 @@ func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swa
 	}
 	v.Spec = spec
 	v.SpecVersion++
-	v.Ports = slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !wants(spec, p) })
+	v.Ports = slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !x.wants(spec, p) })
 	put(x, v)
 	for _, sl := range slices.Collect(x.s.Slots(v.ID)) {
 		x.freeAddresses(sl, func(n swarmnet.NetworkID) bool { return spec.KeepAddresses && v.On(n) })
@@ -222,10 +228,10 @@ func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swa
 }
 
 // wants reports whether a spec requests an allocated port, either by its number or as a dynamic port.
-func wants(spec swarmnet.ServiceSpec, p swarmnet.PortSpec) bool {
-	chosen := false
+func (x *tx) wants(spec swarmnet.ServiceSpec, p swarmnet.PortSpec) bool {
+	chosen, byNumber := false, x.s.Level() < swarmnet.FloatingLevel // older managers ignore the address
 	for _, q := range spec.Ports {
-		if q.Published == p.Published && q.Protocol == p.Protocol {
+		if q.Published == p.Published && q.Protocol == p.Protocol && (byNumber || q.Clashes(p)) {
 			return q == p
 		}
 		if q.Published == 0 && p.Published >= swarmnet.FirstDynamicPort && p.Published <= swarmnet.LastDynamicPort {
@@ -291,7 +297,7 @@ func (c AllocateService) apply(x *tx) *Rejection {
 	}
 	byNumber := map[uint16][]swarmnet.PortSpec{}
 	for _, p := range c.Ports {
-		if p.Published == 0 || !wants(v.Spec, p) || slices.ContainsFunc(byNumber[p.Published], p.Clashes) {
+		if p.Published == 0 || !x.wants(v.Spec, p) || slices.ContainsFunc(byNumber[p.Published], p.Clashes) {
 			return reject(InvalidArgument, "service %s does not ask for port %s", v.Spec.Name, p)
 		}
 		byNumber[p.Published] = append(byNumber[p.Published], p)

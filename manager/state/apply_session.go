@@ -146,6 +146,7 @@ func (c MarkNodeDown) apply(x *tx) *Rejection {
 		Message: absence(n, "not heard of for too long"),
 	}
 	put(x, n)
+	x.setReports(n, nil)
 	if x.s.Level() < swarmnet.SlotLevel {
 		x.endTasksOf(n, "its node is down")
 	}

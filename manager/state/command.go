@@ -217,6 +217,31 @@ type (
 	PruneSecrets struct{}
 )
 
+// Floating addresses.
+type (
+	// CreateFloating adds a floating address with the ID and Spec of Address.
+	CreateFloating struct{ Address swarmnet.FloatingAddress }
+	// UpdateFloating replaces the spec. Version is the Meta.Updated that the change is based on; 0 skips this check.
+	UpdateFloating struct {
+		ID      swarmnet.FloatingID
+		Spec    swarmnet.FloatingSpec
+		Version uint64
+	}
+	// MoveFloating asks the holder to hand the address to a node, or to any other if To is empty.
+	MoveFloating struct {
+		ID swarmnet.FloatingID
+		To swarmnet.NodeID
+	}
+	// RemoveFloating deletes a floating address on which no service publishes a port.
+	RemoveFloating struct{ ID swarmnet.FloatingID }
+	// ReportFloating replaces a node's reports about all floating addresses.
+	ReportFloating struct {
+		Node    swarmnet.NodeID
+		Epoch   uint64
+		Reports []swarmnet.FloatingReport
+	}
+)
+
 // Tasks.
 type (
 	// CreateTask adds a task. From swarmnet.SlotLevel on, a task without a spec gets that of its service.

@@ -220,6 +220,20 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 		return RemoveSecret{swarmnet.SecretID(c.RemoveSecret.GetId()), c.RemoveSecret.GetForce()}
 	case *pb.Command_PruneSecrets:
 		return PruneSecrets{}
+	case *pb.Command_CreateFloating:
+		return CreateFloating{got[swarmnet.FloatingAddress](d)(wire.FloatingAddressFromProto(c.CreateFloating))}
+	case *pb.Command_UpdateFloating:
+		u := c.UpdateFloating
+		spec := got[swarmnet.FloatingSpec](d)(wire.FloatingSpecFromProto(u.GetSpec()))
+		return UpdateFloating{swarmnet.FloatingID(u.GetId()), spec, u.GetVersion()}
+	case *pb.Command_MoveFloating:
+		return MoveFloating{swarmnet.FloatingID(c.MoveFloating.GetId()), swarmnet.NodeID(c.MoveFloating.GetTo())}
+	case *pb.Command_RemoveFloating:
+		return RemoveFloating{swarmnet.FloatingID(c.RemoveFloating)}
+	case *pb.Command_ReportFloating:
+		u := c.ReportFloating
+		reports := got[[]swarmnet.FloatingReport](d)(wire.FloatingReportsFromProto(u.GetReports()))
+		return ReportFloating{swarmnet.NodeID(u.GetNode()), u.GetEpoch(), reports}
 	case *pb.Command_GiveUpTask:
 		return GiveUpTask{swarmnet.TaskID(c.GiveUpTask.GetTask()), d.time(c.GiveUpTask.GetSince())}
 	case *pb.Command_RemoveTask:

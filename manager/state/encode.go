@@ -202,6 +202,18 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_RemoveSecret{RemoveSecret: &pb.RemoveSecret{Id: string(c.ID), Force: c.Force}}
 	case PruneSecrets:
 		m.Command = &pb.Command_PruneSecrets{PruneSecrets: true}
+	case CreateFloating:
+		m.Command = &pb.Command_CreateFloating{CreateFloating: wire.FloatingAddressToProto(c.Address)}
+	case UpdateFloating:
+		m.Command = &pb.Command_UpdateFloating{UpdateFloating: &pb.UpdateFloating{
+			Id: string(c.ID), Spec: wire.FloatingSpecToProto(c.Spec), Version: c.Version}}
+	case MoveFloating:
+		m.Command = &pb.Command_MoveFloating{MoveFloating: &pb.MoveFloating{Id: string(c.ID), To: string(c.To)}}
+	case RemoveFloating:
+		m.Command = &pb.Command_RemoveFloating{RemoveFloating: string(c.ID)}
+	case ReportFloating:
+		m.Command = &pb.Command_ReportFloating{ReportFloating: &pb.ReportFloating{
+			Node: string(c.Node), Epoch: c.Epoch, Reports: wire.FloatingReportsToProto(c.Reports)}}
 	case GiveUpTask:
 		m.Command = &pb.Command_GiveUpTask{GiveUpTask: &pb.GiveUpTask{Task: string(c.Task), Since: timestamp(c.Since)}}
 	case CreateTask:

@@ -18,6 +18,7 @@ const (
 	KindEndpoint  Kind = "endpoint"
 	KindAdminCert Kind = "admin-cert"
 	KindSlot      Kind = "slot"
+	KindFloating  Kind = "address"
 	KindSecret    Kind = "secret" // configs and logins are stored as such, too; their events have their own kinds
 )
 
@@ -32,6 +33,7 @@ type objects struct {
 	adminCerts table[*item[swarmnet.AdminCert]]
 	slots      table[*item[swarmnet.Slot]]
 	secrets    table[*item[swarmnet.Secret]]
+	floating   table[*item[swarmnet.FloatingAddress]]
 }
 
 // kinds describes the stored kinds, in the order of a snapshot. Networks precede the objects that hold their addresses.
@@ -99,5 +101,12 @@ var kinds = []kind{
 		title:    func(v swarmnet.Secret) string { return v.Name },
 		shownAs:  func(v swarmnet.Secret) Kind { return Kind(v.Kind.String()) },
 		settings: []string{"Labels"}, entries: secretEntries,
+	},
+	&kindOf[swarmnet.FloatingAddress, *pb.FloatingAddress]{
+		name: KindFloating, to: wire.FloatingAddressToProto, from: wire.FloatingAddressFromProto,
+		table:    func(s *State) *table[*item[swarmnet.FloatingAddress]] { return &s.floating },
+		key:      func(v *swarmnet.FloatingAddress) (string, *swarmnet.Meta) { return string(v.ID), &v.Meta },
+		title:    func(v swarmnet.FloatingAddress) string { return v.Spec.Name },
+		settings: []string{"Spec", "Move"},
 	},
 }

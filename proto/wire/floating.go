@@ -60,7 +60,7 @@ func FloatingReportsToProto(reports []swarmnet.FloatingReport) []*pb.FloatingRep
 	return each(reports, func(r swarmnet.FloatingReport) *pb.FloatingReport {
 		return &pb.FloatingReport{
 			Address: string(r.Address), Node: string(r.Node), Since: timeTo(r.Since),
-			Interface: text(r.Interface), Problem: text(r.Problem),
+			Interface: text(r.Interface), Problem: text(r.Problem), NodeName: r.NodeName,
 		}
 	})
 }
@@ -73,8 +73,8 @@ func FloatingReportsFromProto(in []*pb.FloatingReport) ([]swarmnet.FloatingRepor
 func (d *decoder) floatingReports(in []*pb.FloatingReport) []swarmnet.FloatingReport {
 	return each(in, func(m *pb.FloatingReport) swarmnet.FloatingReport {
 		return swarmnet.FloatingReport{
-			Address: swarmnet.FloatingID(m.GetAddress()), Node: swarmnet.NodeID(m.GetNode()),
-			Since: d.time("since", m.GetSince()), Interface: m.GetInterface(), Problem: m.GetProblem(),
+			Address: swarmnet.FloatingID(m.GetAddress()), Interface: m.GetInterface(), Problem: m.GetProblem(),
+			Node: swarmnet.NodeID(m.GetNode()), NodeName: m.GetNodeName(), Since: d.time("since", m.GetSince()),
 		}
 	})
 }

@@ -1,4 +1,4 @@
-// The details of one task, service, node or network.
+// The details of one task, service, node, network or floating address.
 
 import { h } from "./dom.js";
 import { all, changed, events, get, outage, tasksOf } from "./model.js";
@@ -7,7 +7,7 @@ import {
   worstFirst,
 } from "./parts.js";
 
-export const views = new Map(Object.entries({ task, service, node, network }));
+export const views = new Map(Object.entries({ task, service, node, network, address }));
 
 export function details(kind, id, close) {
   const o = get(kind, id);
@@ -78,10 +78,12 @@ function task(t) {
 function fromOutside(port, tasks) {
   const nodes = all("node").filter((n) => n.ready && (!port.host || tasks.some((t) => t.node === n.id)));
   const open = nodes.filter((n) => !blocks(n, port));
+  const floating = port.host ? [] : all("address").flatMap((a) => a.ips);
+  const ways = port.hostIP ? [port.hostIP] : [...floating, ...open.map((n) => n.addr)];
   return h("div.way",
     h("h4", "Outside, through ", mono(portText(port))),
-    limited(`port ${portText(port)}`, open, 6,
-      (shown) => spaced(shown.map((n) => mono(hostPort(port.hostIP || n.addr, port.published))))),
+    limited(`port ${portText(port)}`, ways, 6,
+      (shown) => spaced(shown.map((addr) => mono(hostPort(addr, port.published))))),
     open.length < nodes.length &&
       spaced(h("span.badge.warning", "not on"), nodes.filter((n) => blocks(n, port)).map(link)));
 }
@@ -180,6 +182,15 @@ function node(n) {
         lines.length > 0 ? h("pre.mono", lines.join("\n")) : h("p.banner.good", "No differences."))),
     tasks(n, { Service: (t) => link(get("service", t.service)) }),
   ];
+}
+
+function address(a) {
+  const services = all("service").filter((s) => s.ports.some((p) => a.ips.includes(p.hostIP)));
+  return facts({
+    Addresses: spaced(a.ips.map(mono)), Holder: link(get("node", a.node)), Interface: a.interface,
+    Since: date(a.since), Constraints: a.constraints && spaced(a.constraints.map(mono)),
+    "Ports of its own": services.length > 0 && spaced(services.map(link)),
+  });
 }
 
 function network(n) {

@@ -10,7 +10,7 @@ import {
 const namedTasksUpTo = 100; // more tasks are drawn as squares
 const tasksPerNode = 120;
 
-export const problems = () => worstFirst(["node", "service", "network"].flatMap(all).filter(severity));
+export const problems = () => worstFirst(["node", "service", "network", "address"].flatMap(all).filter(severity));
 
 export function overview(query) {
   const out = outage();
@@ -23,7 +23,7 @@ export function overview(query) {
     problemList(),
     totals(),
     h("div.columns",
-      h("div.stack", services(search), nodes(search), networks(search)),
+      h("div.stack", services(search), addresses(search), nodes(search), networks(search)),
       eventCard(search)),
   ];
 }
@@ -110,6 +110,16 @@ function services(search) {
     Tasks: (s) => h("span.gauge", meter(s.level, s.running, s.desired, "Running"), `${s.running} / ${s.desired}`),
     "Published ports": (s) => s.ports.length > 0 && spaced(s.ports.map(port)),
     Networks: (s) => s.networks.length > 0 && spaced(networksOf(s).map(link)),
+  }));
+}
+
+function addresses(search) {
+  const found = all("address").filter((a) => search.matches(a, a.ips, get("node", a.node)?.name));
+  return all("address").length > 0 && listCard("Addresses", "address", found, 10, (shown) => table(shown, {
+    Name: link,
+    Health: badge,
+    "Floating address": (a) => spaced(a.ips.map(mono)),
+    Holder: (a) => link(get("node", a.node)),
   }));
 }
 

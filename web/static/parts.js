@@ -26,7 +26,8 @@ export const meter = (level, value, max, label) =>
 export const blocks = (node, port) =>
   node.ready && node.degraded.some((d) => d.published === port.published && d.protocol === port.protocol);
 
-export const portText = (p) => `${p.published}→${p.target}/${p.protocol}${p.host ? " host" : ""}`;
+export const portText = (p) =>
+  `${p.hostIP ? hostPort(p.hostIP, p.published) : p.published}→${p.target}/${p.protocol}${p.host ? " host" : ""}`;
 
 // table shows a row for each object. columns maps each heading to the function for its cell.
 export function table(objects, columns) {

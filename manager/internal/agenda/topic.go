@@ -82,7 +82,7 @@ func (c change) topics(r state.Ref) {
 		})
 	case state.KindSecret:
 		c.emit(Secrets)
-	case state.KindAdminCert:
+	case state.KindAdminCert, state.KindFloating:
 	default:
 		c.emit(everything)
 	}

@@ -144,6 +144,11 @@ type Command struct {
 	//	*Command_PutSecret
 	//	*Command_RemoveSecret
 	//	*Command_PruneSecrets
+	//	*Command_CreateFloating
+	//	*Command_UpdateFloating
+	//	*Command_MoveFloating
+	//	*Command_RemoveFloating
+	//	*Command_ReportFloating
 	//	*Command_CreateTask
 	//	*Command_AllocateTask
 	//	*Command_AssignTask
@@ -581,6 +586,51 @@ func (x *Command) GetPruneSecrets() bool {
 	return false
 }
 
+func (x *Command) GetCreateFloating() *FloatingAddress {
+	if x != nil {
+		if x, ok := x.Command.(*Command_CreateFloating); ok {
+			return x.CreateFloating
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetUpdateFloating() *UpdateFloating {
+	if x != nil {
+		if x, ok := x.Command.(*Command_UpdateFloating); ok {
+			return x.UpdateFloating
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetMoveFloating() *MoveFloating {
+	if x != nil {
+		if x, ok := x.Command.(*Command_MoveFloating); ok {
+			return x.MoveFloating
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveFloating() string {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RemoveFloating); ok {
+			return x.RemoveFloating
+		}
+	}
+	return ""
+}
+
+func (x *Command) GetReportFloating() *ReportFloating {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ReportFloating); ok {
+			return x.ReportFloating
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetCreateTask() *Task {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateTask); ok {
@@ -911,6 +961,26 @@ type Command_PruneSecrets struct {
 	PruneSecrets bool `protobuf:"varint,122,opt,name=prune_secrets,json=pruneSecrets,proto3,oneof"`
 }
 
+type Command_CreateFloating struct {
+	CreateFloating *FloatingAddress `protobuf:"bytes,130,opt,name=create_floating,json=createFloating,proto3,oneof"`
+}
+
+type Command_UpdateFloating struct {
+	UpdateFloating *UpdateFloating `protobuf:"bytes,131,opt,name=update_floating,json=updateFloating,proto3,oneof"`
+}
+
+type Command_MoveFloating struct {
+	MoveFloating *MoveFloating `protobuf:"bytes,132,opt,name=move_floating,json=moveFloating,proto3,oneof"`
+}
+
+type Command_RemoveFloating struct {
+	RemoveFloating string `protobuf:"bytes,133,opt,name=remove_floating,json=removeFloating,proto3,oneof"`
+}
+
+type Command_ReportFloating struct {
+	ReportFloating *ReportFloating `protobuf:"bytes,134,opt,name=report_floating,json=reportFloating,proto3,oneof"`
+}
+
 type Command_CreateTask struct {
 	CreateTask *Task `protobuf:"bytes,50,opt,name=create_task,json=createTask,proto3,oneof"`
 }
@@ -1063,6 +1133,16 @@ func (*Command_PutSecret) isCommand_Command() {}
 func (*Command_RemoveSecret) isCommand_Command() {}
 
 func (*Command_PruneSecrets) isCommand_Command() {}
+
+func (*Command_CreateFloating) isCommand_Command() {}
+
+func (*Command_UpdateFloating) isCommand_Command() {}
+
+func (*Command_MoveFloating) isCommand_Command() {}
+
+func (*Command_RemoveFloating) isCommand_Command() {}
+
+func (*Command_ReportFloating) isCommand_Command() {}
 
 func (*Command_CreateTask) isCommand_Command() {}
 
@@ -2588,6 +2668,180 @@ func (x *RemoveSecret) GetForce() bool {
 	return false
 }
 
+type UpdateFloating struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Spec  *FloatingSpec          `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
+	// FloatingAddress.meta.updated on which the change is based. 0: no check.
+	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateFloating) Reset() {
+	*x = UpdateFloating{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateFloating) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateFloating) ProtoMessage() {}
+
+func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateFloating.ProtoReflect.Descriptor instead.
+func (*UpdateFloating) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *UpdateFloating) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UpdateFloating) GetSpec() *FloatingSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *UpdateFloating) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+type MoveFloating struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Empty: any other node.
+	To            string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveFloating) Reset() {
+	*x = MoveFloating{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveFloating) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveFloating) ProtoMessage() {}
+
+func (x *MoveFloating) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveFloating.ProtoReflect.Descriptor instead.
+func (*MoveFloating) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *MoveFloating) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *MoveFloating) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+type ReportFloating struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Reports       []*FloatingReport      `protobuf:"bytes,3,rep,name=reports,proto3" json:"reports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportFloating) Reset() {
+	*x = ReportFloating{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportFloating) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportFloating) ProtoMessage() {}
+
+func (x *ReportFloating) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
+func (*ReportFloating) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *ReportFloating) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ReportFloating) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ReportFloating) GetReports() []*FloatingReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
 type GiveUpTask struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Task  string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
@@ -2599,7 +2853,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2865,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2878,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -2651,7 +2905,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2917,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2930,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -2703,7 +2957,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2969,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2982,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -2759,7 +3013,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +3025,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +3038,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -2829,7 +3083,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2841,7 +3095,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2854,7 +3108,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -2902,7 +3156,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2914,7 +3168,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2927,7 +3181,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -2954,7 +3208,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2966,7 +3220,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2979,7 +3233,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -3013,7 +3267,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3279,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3292,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -3088,7 +3342,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3354,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3367,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -3178,7 +3432,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3190,7 +3444,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3203,7 +3457,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -3238,7 +3492,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3250,7 +3504,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3263,7 +3517,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -3296,7 +3550,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3308,7 +3562,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3321,7 +3575,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -3361,7 +3615,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3627,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3640,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -3449,6 +3703,7 @@ type SnapshotItem struct {
 	//	*SnapshotItem_AdminCert
 	//	*SnapshotItem_Slot
 	//	*SnapshotItem_Secret
+	//	*SnapshotItem_Floating
 	Item          isSnapshotItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3456,7 +3711,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3468,7 +3723,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3481,7 +3736,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -3608,6 +3863,15 @@ func (x *SnapshotItem) GetSecret() *Secret {
 	return nil
 }
 
+func (x *SnapshotItem) GetFloating() *FloatingAddress {
+	if x != nil {
+		if x, ok := x.Item.(*SnapshotItem_Floating); ok {
+			return x.Floating
+		}
+	}
+	return nil
+}
+
 type isSnapshotItem_Item interface {
 	isSnapshotItem_Item()
 }
@@ -3664,6 +3928,10 @@ type SnapshotItem_Secret struct {
 	Secret *Secret `protobuf:"bytes,13,opt,name=secret,proto3,oneof"`
 }
 
+type SnapshotItem_Floating struct {
+	Floating *FloatingAddress `protobuf:"bytes,14,opt,name=floating,proto3,oneof"`
+}
+
 func (*SnapshotItem_Header) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Cluster) isSnapshotItem_Item() {}
@@ -3690,6 +3958,8 @@ func (*SnapshotItem_Slot) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Secret) isSnapshotItem_Item() {}
 
+func (*SnapshotItem_Floating) isSnapshotItem_Item() {}
+
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Feature level of the cluster.
@@ -3706,7 +3976,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3718,7 +3988,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3731,7 +4001,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -3779,7 +4049,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3791,7 +4061,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3804,7 +4074,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -3854,7 +4124,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +4136,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +4149,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -3915,7 +4185,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3927,7 +4197,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3940,7 +4210,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -3966,7 +4236,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\x87\x1d\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xf0\x1f\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -4017,7 +4287,12 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
 	"put_secret\x18x \x01(\v2\x16.swarmnet.v1.PutSecretB\x04\x90\xb5\x18\x04H\x00R\tputSecret\x12F\n" +
 	"\rremove_secret\x18y \x01(\v2\x19.swarmnet.v1.RemoveSecretB\x04\x90\xb5\x18\x04H\x00R\fremoveSecret\x12+\n" +
-	"\rprune_secrets\x18z \x01(\bB\x04\x90\xb5\x18\x04H\x00R\fpruneSecrets\x124\n" +
+	"\rprune_secrets\x18z \x01(\bB\x04\x90\xb5\x18\x04H\x00R\fpruneSecrets\x12N\n" +
+	"\x0fcreate_floating\x18\x82\x01 \x01(\v2\x1c.swarmnet.v1.FloatingAddressB\x04\x90\xb5\x18\x04H\x00R\x0ecreateFloating\x12M\n" +
+	"\x0fupdate_floating\x18\x83\x01 \x01(\v2\x1b.swarmnet.v1.UpdateFloatingB\x04\x90\xb5\x18\x04H\x00R\x0eupdateFloating\x12G\n" +
+	"\rmove_floating\x18\x84\x01 \x01(\v2\x19.swarmnet.v1.MoveFloatingB\x04\x90\xb5\x18\x04H\x00R\fmoveFloating\x120\n" +
+	"\x0fremove_floating\x18\x85\x01 \x01(\tB\x04\x90\xb5\x18\x04H\x00R\x0eremoveFloating\x12M\n" +
+	"\x0freport_floating\x18\x86\x01 \x01(\v2\x1b.swarmnet.v1.ReportFloatingB\x04\x90\xb5\x18\x04H\x00R\x0ereportFloating\x124\n" +
 	"\vcreate_task\x182 \x01(\v2\x11.swarmnet.v1.TaskH\x00R\n" +
 	"createTask\x12@\n" +
 	"\rallocate_task\x183 \x01(\v2\x19.swarmnet.v1.AllocateTaskH\x00R\fallocateTask\x12:\n" +
@@ -4139,7 +4414,18 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\rexcept_labels\x18\x04 \x03(\tR\fexceptLabels\"4\n" +
 	"\fRemoveSecret\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"R\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"i\n" +
+	"\x0eUpdateFloating\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
+	"\x04spec\x18\x02 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\".\n" +
+	"\fMoveFloating\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\"q\n" +
+	"\x0eReportFloating\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x125\n" +
+	"\areports\x18\x03 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"R\n" +
 	"\n" +
 	"GiveUpTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x120\n" +
@@ -4205,7 +4491,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\"\xaa\x05\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\xec\x05\n" +
 	"\fSnapshotItem\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.swarmnet.v1.SnapshotHeaderH\x00R\x06header\x120\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\acluster\x12'\n" +
@@ -4221,7 +4507,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
 	"admin_cert\x18\v \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\tadminCert\x12-\n" +
 	"\x04slot\x18\f \x01(\v2\x11.swarmnet.v1.SlotB\x04\x90\xb5\x18\x04H\x00R\x04slot\x123\n" +
-	"\x06secret\x18\r \x01(\v2\x13.swarmnet.v1.SecretB\x04\x90\xb5\x18\x04H\x00R\x06secretB\x06\n" +
+	"\x06secret\x18\r \x01(\v2\x13.swarmnet.v1.SecretB\x04\x90\xb5\x18\x04H\x00R\x06secret\x12@\n" +
+	"\bfloating\x18\x0e \x01(\v2\x1c.swarmnet.v1.FloatingAddressB\x04\x90\xb5\x18\x04H\x00R\bfloatingB\x06\n" +
 	"\x04item\"\x82\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -4255,7 +4542,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -4285,68 +4572,74 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*RebalanceService)(nil),      // 25: swarmnet.v1.RebalanceService
 	(*PutSecret)(nil),             // 26: swarmnet.v1.PutSecret
 	(*RemoveSecret)(nil),          // 27: swarmnet.v1.RemoveSecret
-	(*GiveUpTask)(nil),            // 28: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 29: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 30: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 31: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 32: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 33: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 34: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 35: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 36: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 37: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 38: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 39: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 40: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 41: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 42: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 43: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 44: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 45: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 46: google.protobuf.Timestamp
-	(*Origin)(nil),                // 47: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 48: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 49: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 50: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 51: swarmnet.v1.Node
-	(*Network)(nil),               // 52: swarmnet.v1.Network
-	(*Service)(nil),               // 53: swarmnet.v1.Service
-	(*Task)(nil),                  // 54: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 55: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 56: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 57: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 58: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 59: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 60: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 61: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 62: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 63: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 64: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 65: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 66: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 67: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 68: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 69: swarmnet.v1.UpdateStatus
-	(*Secret)(nil),                // 70: swarmnet.v1.Secret
-	(*Endpoint)(nil),              // 71: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 72: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 73: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 74: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
-	(*Slot)(nil),                  // 76: swarmnet.v1.Slot
+	(*UpdateFloating)(nil),        // 28: swarmnet.v1.UpdateFloating
+	(*MoveFloating)(nil),          // 29: swarmnet.v1.MoveFloating
+	(*ReportFloating)(nil),        // 30: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 31: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 32: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 33: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 34: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 35: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 36: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 37: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 38: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 39: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 40: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 41: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 42: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 43: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 44: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 45: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 46: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 47: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 48: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 49: google.protobuf.Timestamp
+	(*Origin)(nil),                // 50: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 51: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 52: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 53: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 54: swarmnet.v1.Node
+	(*Network)(nil),               // 55: swarmnet.v1.Network
+	(*Service)(nil),               // 56: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 57: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 58: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 59: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 60: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 61: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 62: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 63: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 64: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 65: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 66: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 67: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 68: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 69: swarmnet.v1.Subnet
+	(*ServiceSpec)(nil),           // 70: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 71: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 72: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 73: swarmnet.v1.UpdateStatus
+	(*Secret)(nil),                // 74: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 75: swarmnet.v1.FloatingSpec
+	(*FloatingReport)(nil),        // 76: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 77: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 78: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 79: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 80: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 81: google.protobuf.Duration
+	(*Slot)(nil),                  // 82: swarmnet.v1.Slot
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	46, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	49, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	47, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	48, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	49, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	50, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	51, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	52, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	50, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	53, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,  // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,  // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	51, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	54, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,  // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,  // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,  // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -4359,9 +4652,9 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18, // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14, // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16, // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	52, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	55, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19, // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	53, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	56, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	20, // 26: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
 	21, // 27: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
 	22, // 28: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
@@ -4370,69 +4663,76 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	25, // 31: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
 	26, // 32: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
 	27, // 33: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	54, // 34: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	29, // 35: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	30, // 36: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	31, // 37: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	32, // 38: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	33, // 39: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	28, // 40: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	36, // 41: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	37, // 42: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	34, // 43: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	38, // 44: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	55, // 45: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,  // 46: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	49, // 47: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	56, // 48: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	51, // 49: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	57, // 50: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	58, // 51: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	59, // 52: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	59, // 53: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	60, // 54: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	56, // 55: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	61, // 56: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	62, // 57: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	63, // 58: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	46, // 59: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	64, // 60: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	65, // 61: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	66, // 62: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	67, // 63: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	68, // 64: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	69, // 65: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	70, // 66: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	46, // 67: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	71, // 68: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	72, // 69: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	73, // 70: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	35, // 71: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	54, // 72: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	71, // 73: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	74, // 74: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	75, // 75: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	74, // 76: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	40, // 77: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	42, // 78: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	48, // 79: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	51, // 80: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	52, // 81: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	53, // 82: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	54, // 83: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	71, // 84: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	43, // 85: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	44, // 86: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	45, // 87: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	55, // 88: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	76, // 89: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	70, // 90: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	39, // 91: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	57, // 34: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	28, // 35: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
+	29, // 36: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
+	30, // 37: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	58, // 38: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	32, // 39: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	33, // 40: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	34, // 41: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	35, // 42: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	36, // 43: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	31, // 44: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	39, // 45: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	40, // 46: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	37, // 47: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	41, // 48: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	59, // 49: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,  // 50: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	52, // 51: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	60, // 52: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	54, // 53: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	61, // 54: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	62, // 55: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	63, // 56: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	63, // 57: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	64, // 58: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	60, // 59: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	65, // 60: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	66, // 61: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	67, // 62: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	49, // 63: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	68, // 64: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	69, // 65: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	70, // 66: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	71, // 67: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	72, // 68: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	73, // 69: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	74, // 70: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	75, // 71: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	76, // 72: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	49, // 73: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	77, // 74: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	78, // 75: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	79, // 76: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	38, // 77: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	58, // 78: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	77, // 79: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	80, // 80: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	81, // 81: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	80, // 82: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	43, // 83: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	45, // 84: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	51, // 85: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	54, // 86: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	55, // 87: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	56, // 88: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	58, // 89: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	77, // 90: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	46, // 91: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	47, // 92: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	48, // 93: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	59, // 94: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	82, // 95: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	74, // 96: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	57, // 97: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	42, // 98: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	99, // [99:99] is the sub-list for method output_type
+	99, // [99:99] is the sub-list for method input_type
+	99, // [99:99] is the sub-list for extension type_name
+	99, // [99:99] is the sub-list for extension extendee
+	0,  // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -4488,6 +4788,11 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_PutSecret)(nil),
 		(*Command_RemoveSecret)(nil),
 		(*Command_PruneSecrets)(nil),
+		(*Command_CreateFloating)(nil),
+		(*Command_UpdateFloating)(nil),
+		(*Command_MoveFloating)(nil),
+		(*Command_RemoveFloating)(nil),
+		(*Command_ReportFloating)(nil),
 		(*Command_CreateTask)(nil),
 		(*Command_AllocateTask)(nil),
 		(*Command_AssignTask)(nil),
@@ -4506,7 +4811,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[41].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[44].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -4520,6 +4825,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*SnapshotItem_AdminCert)(nil),
 		(*SnapshotItem_Slot)(nil),
 		(*SnapshotItem_Secret)(nil),
+		(*SnapshotItem_Floating)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4527,7 +4833,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1399,6 +1399,303 @@ func (*RemoveNetworkResponse) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
+type CreateFloatingAddressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Settings of the address.
+	Spec          *FloatingSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateFloatingAddressRequest) Reset() {
+	*x = CreateFloatingAddressRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateFloatingAddressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateFloatingAddressRequest) ProtoMessage() {}
+
+func (x *CreateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateFloatingAddressRequest.ProtoReflect.Descriptor instead.
+func (*CreateFloatingAddressRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *CreateFloatingAddressRequest) GetSpec() *FloatingSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+type ListFloatingAddressesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFloatingAddressesRequest) Reset() {
+	*x = ListFloatingAddressesRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFloatingAddressesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFloatingAddressesRequest) ProtoMessage() {}
+
+func (x *ListFloatingAddressesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFloatingAddressesRequest.ProtoReflect.Descriptor instead.
+func (*ListFloatingAddressesRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
+}
+
+type ListFloatingAddressesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The addresses, ordered by id.
+	Addresses []*FloatingAddress `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// Revision of the list.
+	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFloatingAddressesResponse) Reset() {
+	*x = ListFloatingAddressesResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFloatingAddressesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFloatingAddressesResponse) ProtoMessage() {}
+
+func (x *ListFloatingAddressesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFloatingAddressesResponse.ProtoReflect.Descriptor instead.
+func (*ListFloatingAddressesResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ListFloatingAddressesResponse) GetAddresses() []*FloatingAddress {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *ListFloatingAddressesResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type UpdateFloatingAddressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reference to the address.
+	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	// The new spec.
+	Spec *FloatingSpec `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
+	// FloatingAddress.meta.updated of the address that the new spec is based on. A new holder changes it, too.
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Fields of spec to change, such as "constraints".
+	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateFloatingAddressRequest) Reset() {
+	*x = UpdateFloatingAddressRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateFloatingAddressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateFloatingAddressRequest) ProtoMessage() {}
+
+func (x *UpdateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateFloatingAddressRequest.ProtoReflect.Descriptor instead.
+func (*UpdateFloatingAddressRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *UpdateFloatingAddressRequest) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *UpdateFloatingAddressRequest) GetSpec() *FloatingSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *UpdateFloatingAddressRequest) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *UpdateFloatingAddressRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
+	if x != nil {
+		return x.UpdateMask
+	}
+	return nil
+}
+
+type MoveFloatingAddressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reference to the address.
+	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	// Reference to the node that shall hold it. Empty: any other than its holder.
+	Node          string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveFloatingAddressRequest) Reset() {
+	*x = MoveFloatingAddressRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveFloatingAddressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveFloatingAddressRequest) ProtoMessage() {}
+
+func (x *MoveFloatingAddressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveFloatingAddressRequest.ProtoReflect.Descriptor instead.
+func (*MoveFloatingAddressRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *MoveFloatingAddressRequest) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *MoveFloatingAddressRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type RemoveFloatingAddressResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveFloatingAddressResponse) Reset() {
+	*x = RemoveFloatingAddressResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveFloatingAddressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveFloatingAddressResponse) ProtoMessage() {}
+
+func (x *RemoveFloatingAddressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveFloatingAddressResponse.ProtoReflect.Descriptor instead.
+func (*RemoveFloatingAddressResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
+}
+
 type CreateServiceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Settings of the service.
@@ -1411,7 +1708,7 @@ type CreateServiceRequest struct {
 
 func (x *CreateServiceRequest) Reset() {
 	*x = CreateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1423,7 +1720,7 @@ func (x *CreateServiceRequest) String() string {
 func (*CreateServiceRequest) ProtoMessage() {}
 
 func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1436,7 +1733,7 @@ func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateServiceRequest.ProtoReflect.Descriptor instead.
 func (*CreateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CreateServiceRequest) GetSpec() *ServiceSpec {
@@ -1470,7 +1767,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1779,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1792,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpdateServiceRequest) GetRef() string {
@@ -1547,7 +1844,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1856,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1869,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -1631,7 +1928,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1940,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1953,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListServicesResponse) GetServices() []*Service {
@@ -1692,7 +1989,7 @@ type WaitServiceRequest struct {
 
 func (x *WaitServiceRequest) Reset() {
 	*x = WaitServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1704,7 +2001,7 @@ func (x *WaitServiceRequest) String() string {
 func (*WaitServiceRequest) ProtoMessage() {}
 
 func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1717,7 +2014,7 @@ func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitServiceRequest.ProtoReflect.Descriptor instead.
 func (*WaitServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WaitServiceRequest) GetRef() string {
@@ -1742,7 +2039,7 @@ type RemoveServiceResponse struct {
 
 func (x *RemoveServiceResponse) Reset() {
 	*x = RemoveServiceResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +2051,7 @@ func (x *RemoveServiceResponse) String() string {
 func (*RemoveServiceResponse) ProtoMessage() {}
 
 func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +2064,7 @@ func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServiceResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
 }
 
 type ServiceLogsRequest struct {
@@ -1788,7 +2085,7 @@ type ServiceLogsRequest struct {
 
 func (x *ServiceLogsRequest) Reset() {
 	*x = ServiceLogsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +2097,7 @@ func (x *ServiceLogsRequest) String() string {
 func (*ServiceLogsRequest) ProtoMessage() {}
 
 func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +2110,7 @@ func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ServiceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ServiceLogsRequest) GetService() string {
@@ -1876,7 +2173,7 @@ type ServiceLogLine struct {
 
 func (x *ServiceLogLine) Reset() {
 	*x = ServiceLogLine{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2185,7 @@ func (x *ServiceLogLine) String() string {
 func (*ServiceLogLine) ProtoMessage() {}
 
 func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2198,7 @@ func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogLine.ProtoReflect.Descriptor instead.
 func (*ServiceLogLine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ServiceLogLine) GetTask() string {
@@ -1988,7 +2285,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2297,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2310,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListTasksRequest) GetService() string {
@@ -2095,7 +2392,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2404,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2417,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2166,7 +2463,7 @@ type ListEndpointsRequest struct {
 
 func (x *ListEndpointsRequest) Reset() {
 	*x = ListEndpointsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2475,7 @@ func (x *ListEndpointsRequest) String() string {
 func (*ListEndpointsRequest) ProtoMessage() {}
 
 func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,7 +2488,7 @@ func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsRequest.ProtoReflect.Descriptor instead.
 func (*ListEndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListEndpointsRequest) GetNetwork() string {
@@ -2229,7 +2526,7 @@ type ListEndpointsResponse struct {
 
 func (x *ListEndpointsResponse) Reset() {
 	*x = ListEndpointsResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2538,7 @@ func (x *ListEndpointsResponse) String() string {
 func (*ListEndpointsResponse) ProtoMessage() {}
 
 func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2551,7 @@ func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsResponse.ProtoReflect.Descriptor instead.
 func (*ListEndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListEndpointsResponse) GetEndpoints() []*Endpoint {
@@ -2301,7 +2598,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2313,7 +2610,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2326,7 +2623,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EventsRequest) GetSince() uint64 {
@@ -2372,7 +2669,7 @@ type Event struct {
 	// Time of the change.
 	At *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
 	// Type of the object: "cluster", "node", "network", "service", "task", "endpoint", "slot", "secret", "config",
-	// "login" or "admin-cert". In events of a single node: "node", "network" or "sandbox".
+	// "login", "address" or "admin-cert". In events of a single node: "node", "network" or "sandbox".
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// "create", "update" or "remove". In events of a single node also "start", "stop", "die", "rename", "connect",
 	// "disconnect", and "drift" if the node has repaired its kernel state.
@@ -2397,6 +2694,7 @@ type Event struct {
 	//	*Event_Service
 	//	*Event_Task
 	//	*Event_Endpoint
+	//	*Event_Address
 	Object isEvent_Object `protobuf_oneof:"object"`
 	// The call that made the change. Absent for changes by planners and members, and below feature level 3.
 	Origin *Origin `protobuf:"bytes,16,opt,name=origin,proto3" json:"origin,omitempty"`
@@ -2408,7 +2706,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2420,7 +2718,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2433,7 +2731,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Event) GetRevision() uint64 {
@@ -2560,6 +2858,15 @@ func (x *Event) GetEndpoint() *Endpoint {
 	return nil
 }
 
+func (x *Event) GetAddress() *FloatingAddress {
+	if x != nil {
+		if x, ok := x.Object.(*Event_Address); ok {
+			return x.Address
+		}
+	}
+	return nil
+}
+
 func (x *Event) GetOrigin() *Origin {
 	if x != nil {
 		return x.Origin
@@ -2608,6 +2915,11 @@ type Event_Endpoint struct {
 	Endpoint *Endpoint `protobuf:"bytes,15,opt,name=endpoint,proto3,oneof"`
 }
 
+type Event_Address struct {
+	// A floating address.
+	Address *FloatingAddress `protobuf:"bytes,18,opt,name=address,proto3,oneof"`
+}
+
 func (*Event_Cluster) isEvent_Object() {}
 
 func (*Event_Node) isEvent_Object() {}
@@ -2619,6 +2931,8 @@ func (*Event_Service) isEvent_Object() {}
 func (*Event_Task) isEvent_Object() {}
 
 func (*Event_Endpoint) isEvent_Object() {}
+
+func (*Event_Address) isEvent_Object() {}
 
 // FieldChange is the change of one setting, for users. Texts are cut after 512 bytes. Secrets read "(hidden)".
 type FieldChange struct {
@@ -2635,7 +2949,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2961,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2974,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FieldChange) GetField() string {
@@ -2778,7 +3092,23 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\bnetworks\x18\x01 \x03(\v2\x14.swarmnet.v1.NetworkR\bnetworks\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x17\n" +
-	"\x15RemoveNetworkResponse\"v\n" +
+	"\x15RemoveNetworkResponse\"M\n" +
+	"\x1cCreateFloatingAddressRequest\x12-\n" +
+	"\x04spec\x18\x01 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\"\x1e\n" +
+	"\x1cListFloatingAddressesRequest\"w\n" +
+	"\x1dListFloatingAddressesResponse\x12:\n" +
+	"\taddresses\x18\x01 \x03(\v2\x1c.swarmnet.v1.FloatingAddressR\taddresses\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\"\xb6\x01\n" +
+	"\x1cUpdateFloatingAddressRequest\x12\x10\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\x12-\n" +
+	"\x04spec\x18\x02 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12;\n" +
+	"\vupdate_mask\x18\x04 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
+	"updateMask\"B\n" +
+	"\x1aMoveFloatingAddressRequest\x12\x10\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"\x1f\n" +
+	"\x1dRemoveFloatingAddressResponse\"v\n" +
 	"\x14CreateServiceRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x120\n" +
 	"\x05login\x18\x02 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\xad\x01\n" +
@@ -2852,7 +3182,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"since_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tsinceTime\x120\n" +
 	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1c\n" +
 	"\tremaining\x18\x04 \x01(\rR\tremaining\x12\x18\n" +
-	"\aobjects\x18\x05 \x01(\bR\aobjects\"\xf3\x04\n" +
+	"\aobjects\x18\x05 \x01(\bR\aobjects\"\xad\x05\n" +
 	"\x05Event\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12*\n" +
 	"\x02at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x12\n" +
@@ -2869,14 +3199,15 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\anetwork\x18\f \x01(\v2\x14.swarmnet.v1.NetworkH\x00R\anetwork\x120\n" +
 	"\aservice\x18\r \x01(\v2\x14.swarmnet.v1.ServiceH\x00R\aservice\x12'\n" +
 	"\x04task\x18\x0e \x01(\v2\x11.swarmnet.v1.TaskH\x00R\x04task\x123\n" +
-	"\bendpoint\x18\x0f \x01(\v2\x15.swarmnet.v1.EndpointH\x00R\bendpoint\x12+\n" +
+	"\bendpoint\x18\x0f \x01(\v2\x15.swarmnet.v1.EndpointH\x00R\bendpoint\x128\n" +
+	"\aaddress\x18\x12 \x01(\v2\x1c.swarmnet.v1.FloatingAddressH\x00R\aaddress\x12+\n" +
 	"\x06origin\x18\x10 \x01(\v2\x13.swarmnet.v1.OriginR\x06origin\x122\n" +
 	"\achanges\x18\x11 \x03(\v2\x18.swarmnet.v1.FieldChangeR\achangesB\b\n" +
 	"\x06object\"G\n" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\x9f\x16\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\x9c\x1b\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -2907,7 +3238,13 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"GetService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
 	"\vWaitService\x12\x1f.swarmnet.v1.WaitServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12V\n" +
-	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
+	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12k\n" +
+	"\x15CreateFloatingAddress\x12).swarmnet.v1.CreateFloatingAddressRequest\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12y\n" +
+	"\x15ListFloatingAddresses\x12).swarmnet.v1.ListFloatingAddressesRequest\x1a*.swarmnet.v1.ListFloatingAddressesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12U\n" +
+	"\x12GetFloatingAddress\x12\x16.swarmnet.v1.ObjectRef\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12k\n" +
+	"\x15UpdateFloatingAddress\x12).swarmnet.v1.UpdateFloatingAddressRequest\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12g\n" +
+	"\x13MoveFloatingAddress\x12'.swarmnet.v1.MoveFloatingAddressRequest\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12f\n" +
+	"\x15RemoveFloatingAddress\x12\x16.swarmnet.v1.ObjectRef\x1a*.swarmnet.v1.RemoveFloatingAddressResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
 	"\tPutSecret\x12\x1d.swarmnet.v1.PutSecretRequest\x1a\x1e.swarmnet.v1.PutSecretResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12[\n" +
 	"\vListSecrets\x12\x1f.swarmnet.v1.ListSecretsRequest\x1a .swarmnet.v1.ListSecretsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12J\n" +
 	"\tGetSecret\x12\x1d.swarmnet.v1.GetSecretRequest\x1a\x13.swarmnet.v1.Secret\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
@@ -2930,198 +3267,223 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_swarmnet_v1_control_proto_goTypes = []any{
-	(*ObjectRef)(nil),                 // 0: swarmnet.v1.ObjectRef
-	(*ReleaseSlotRequest)(nil),        // 1: swarmnet.v1.ReleaseSlotRequest
-	(*RebalanceServicesRequest)(nil),  // 2: swarmnet.v1.RebalanceServicesRequest
-	(*RebalanceServicesResponse)(nil), // 3: swarmnet.v1.RebalanceServicesResponse
-	(*TaskMove)(nil),                  // 4: swarmnet.v1.TaskMove
-	(*GetClusterRequest)(nil),         // 5: swarmnet.v1.GetClusterRequest
-	(*UpdateClusterRequest)(nil),      // 6: swarmnet.v1.UpdateClusterRequest
-	(*CreateJoinTokenRequest)(nil),    // 7: swarmnet.v1.CreateJoinTokenRequest
-	(*CreateJoinTokenResponse)(nil),   // 8: swarmnet.v1.CreateJoinTokenResponse
-	(*ListJoinTokensRequest)(nil),     // 9: swarmnet.v1.ListJoinTokensRequest
-	(*ListJoinTokensResponse)(nil),    // 10: swarmnet.v1.ListJoinTokensResponse
-	(*RemoveJoinTokenResponse)(nil),   // 11: swarmnet.v1.RemoveJoinTokenResponse
-	(*GetJoinTokenRequest)(nil),       // 12: swarmnet.v1.GetJoinTokenRequest
-	(*GetJoinTokenResponse)(nil),      // 13: swarmnet.v1.GetJoinTokenResponse
-	(*ListNodesRequest)(nil),          // 14: swarmnet.v1.ListNodesRequest
-	(*ManagerStatus)(nil),             // 15: swarmnet.v1.ManagerStatus
-	(*ListNodesResponse)(nil),         // 16: swarmnet.v1.ListNodesResponse
-	(*UpdateNodeRequest)(nil),         // 17: swarmnet.v1.UpdateNodeRequest
-	(*RemoveNodeRequest)(nil),         // 18: swarmnet.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),        // 19: swarmnet.v1.RemoveNodeResponse
-	(*CreateNetworkRequest)(nil),      // 20: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),       // 21: swarmnet.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),      // 22: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),     // 23: swarmnet.v1.RemoveNetworkResponse
-	(*CreateServiceRequest)(nil),      // 24: swarmnet.v1.CreateServiceRequest
-	(*UpdateServiceRequest)(nil),      // 25: swarmnet.v1.UpdateServiceRequest
-	(*ListServicesRequest)(nil),       // 26: swarmnet.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),      // 27: swarmnet.v1.ListServicesResponse
-	(*WaitServiceRequest)(nil),        // 28: swarmnet.v1.WaitServiceRequest
-	(*RemoveServiceResponse)(nil),     // 29: swarmnet.v1.RemoveServiceResponse
-	(*ServiceLogsRequest)(nil),        // 30: swarmnet.v1.ServiceLogsRequest
-	(*ServiceLogLine)(nil),            // 31: swarmnet.v1.ServiceLogLine
-	(*ListTasksRequest)(nil),          // 32: swarmnet.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),         // 33: swarmnet.v1.ListTasksResponse
-	(*ListEndpointsRequest)(nil),      // 34: swarmnet.v1.ListEndpointsRequest
-	(*ListEndpointsResponse)(nil),     // 35: swarmnet.v1.ListEndpointsResponse
-	(*EventsRequest)(nil),             // 36: swarmnet.v1.EventsRequest
-	(*Event)(nil),                     // 37: swarmnet.v1.Event
-	(*FieldChange)(nil),               // 38: swarmnet.v1.FieldChange
-	nil,                               // 39: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*Service)(nil),                   // 40: swarmnet.v1.Service
-	(*ClusterSpec)(nil),               // 41: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),     // 42: google.protobuf.FieldMask
-	(Role)(0),                         // 43: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),       // 44: google.protobuf.Duration
-	(*LimitedToken)(nil),              // 45: swarmnet.v1.LimitedToken
-	(Availability)(0),                 // 46: swarmnet.v1.Availability
-	(NodeState)(0),                    // 47: swarmnet.v1.NodeState
-	(*Node)(nil),                      // 48: swarmnet.v1.Node
-	(*NodeSpec)(nil),                  // 49: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),               // 50: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                   // 51: swarmnet.v1.Network
-	(*ServiceSpec)(nil),               // 52: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),             // 53: swarmnet.v1.RegistryLogin
-	(ServiceMode)(0),                  // 54: swarmnet.v1.ServiceMode
-	(*timestamppb.Timestamp)(nil),     // 55: google.protobuf.Timestamp
-	(DesiredState)(0),                 // 56: swarmnet.v1.DesiredState
-	(TaskState)(0),                    // 57: swarmnet.v1.TaskState
-	(*Task)(nil),                      // 58: swarmnet.v1.Task
-	(*Endpoint)(nil),                  // 59: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                   // 60: swarmnet.v1.Cluster
-	(*Origin)(nil),                    // 61: swarmnet.v1.Origin
-	(*PutSecretRequest)(nil),          // 62: swarmnet.v1.PutSecretRequest
-	(*ListSecretsRequest)(nil),        // 63: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),          // 64: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),       // 65: swarmnet.v1.RemoveSecretRequest
-	(*SetServiceLoginRequest)(nil),    // 66: swarmnet.v1.SetServiceLoginRequest
-	(*NodeDiff)(nil),                  // 67: swarmnet.v1.NodeDiff
-	(*PutSecretResponse)(nil),         // 68: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),       // 69: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                    // 70: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),      // 71: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),   // 72: swarmnet.v1.SetServiceLoginResponse
+	(*ObjectRef)(nil),                     // 0: swarmnet.v1.ObjectRef
+	(*ReleaseSlotRequest)(nil),            // 1: swarmnet.v1.ReleaseSlotRequest
+	(*RebalanceServicesRequest)(nil),      // 2: swarmnet.v1.RebalanceServicesRequest
+	(*RebalanceServicesResponse)(nil),     // 3: swarmnet.v1.RebalanceServicesResponse
+	(*TaskMove)(nil),                      // 4: swarmnet.v1.TaskMove
+	(*GetClusterRequest)(nil),             // 5: swarmnet.v1.GetClusterRequest
+	(*UpdateClusterRequest)(nil),          // 6: swarmnet.v1.UpdateClusterRequest
+	(*CreateJoinTokenRequest)(nil),        // 7: swarmnet.v1.CreateJoinTokenRequest
+	(*CreateJoinTokenResponse)(nil),       // 8: swarmnet.v1.CreateJoinTokenResponse
+	(*ListJoinTokensRequest)(nil),         // 9: swarmnet.v1.ListJoinTokensRequest
+	(*ListJoinTokensResponse)(nil),        // 10: swarmnet.v1.ListJoinTokensResponse
+	(*RemoveJoinTokenResponse)(nil),       // 11: swarmnet.v1.RemoveJoinTokenResponse
+	(*GetJoinTokenRequest)(nil),           // 12: swarmnet.v1.GetJoinTokenRequest
+	(*GetJoinTokenResponse)(nil),          // 13: swarmnet.v1.GetJoinTokenResponse
+	(*ListNodesRequest)(nil),              // 14: swarmnet.v1.ListNodesRequest
+	(*ManagerStatus)(nil),                 // 15: swarmnet.v1.ManagerStatus
+	(*ListNodesResponse)(nil),             // 16: swarmnet.v1.ListNodesResponse
+	(*UpdateNodeRequest)(nil),             // 17: swarmnet.v1.UpdateNodeRequest
+	(*RemoveNodeRequest)(nil),             // 18: swarmnet.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),            // 19: swarmnet.v1.RemoveNodeResponse
+	(*CreateNetworkRequest)(nil),          // 20: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),           // 21: swarmnet.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),          // 22: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),         // 23: swarmnet.v1.RemoveNetworkResponse
+	(*CreateFloatingAddressRequest)(nil),  // 24: swarmnet.v1.CreateFloatingAddressRequest
+	(*ListFloatingAddressesRequest)(nil),  // 25: swarmnet.v1.ListFloatingAddressesRequest
+	(*ListFloatingAddressesResponse)(nil), // 26: swarmnet.v1.ListFloatingAddressesResponse
+	(*UpdateFloatingAddressRequest)(nil),  // 27: swarmnet.v1.UpdateFloatingAddressRequest
+	(*MoveFloatingAddressRequest)(nil),    // 28: swarmnet.v1.MoveFloatingAddressRequest
+	(*RemoveFloatingAddressResponse)(nil), // 29: swarmnet.v1.RemoveFloatingAddressResponse
+	(*CreateServiceRequest)(nil),          // 30: swarmnet.v1.CreateServiceRequest
+	(*UpdateServiceRequest)(nil),          // 31: swarmnet.v1.UpdateServiceRequest
+	(*ListServicesRequest)(nil),           // 32: swarmnet.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),          // 33: swarmnet.v1.ListServicesResponse
+	(*WaitServiceRequest)(nil),            // 34: swarmnet.v1.WaitServiceRequest
+	(*RemoveServiceResponse)(nil),         // 35: swarmnet.v1.RemoveServiceResponse
+	(*ServiceLogsRequest)(nil),            // 36: swarmnet.v1.ServiceLogsRequest
+	(*ServiceLogLine)(nil),                // 37: swarmnet.v1.ServiceLogLine
+	(*ListTasksRequest)(nil),              // 38: swarmnet.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),             // 39: swarmnet.v1.ListTasksResponse
+	(*ListEndpointsRequest)(nil),          // 40: swarmnet.v1.ListEndpointsRequest
+	(*ListEndpointsResponse)(nil),         // 41: swarmnet.v1.ListEndpointsResponse
+	(*EventsRequest)(nil),                 // 42: swarmnet.v1.EventsRequest
+	(*Event)(nil),                         // 43: swarmnet.v1.Event
+	(*FieldChange)(nil),                   // 44: swarmnet.v1.FieldChange
+	nil,                                   // 45: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                       // 46: swarmnet.v1.Service
+	(*ClusterSpec)(nil),                   // 47: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),         // 48: google.protobuf.FieldMask
+	(Role)(0),                             // 49: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),           // 50: google.protobuf.Duration
+	(*LimitedToken)(nil),                  // 51: swarmnet.v1.LimitedToken
+	(Availability)(0),                     // 52: swarmnet.v1.Availability
+	(NodeState)(0),                        // 53: swarmnet.v1.NodeState
+	(*Node)(nil),                          // 54: swarmnet.v1.Node
+	(*NodeSpec)(nil),                      // 55: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),                   // 56: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                       // 57: swarmnet.v1.Network
+	(*FloatingSpec)(nil),                  // 58: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 59: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 60: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 61: swarmnet.v1.RegistryLogin
+	(ServiceMode)(0),                      // 62: swarmnet.v1.ServiceMode
+	(*timestamppb.Timestamp)(nil),         // 63: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 64: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 65: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 66: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 67: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 68: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 69: swarmnet.v1.Origin
+	(*PutSecretRequest)(nil),              // 70: swarmnet.v1.PutSecretRequest
+	(*ListSecretsRequest)(nil),            // 71: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 72: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 73: swarmnet.v1.RemoveSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 74: swarmnet.v1.SetServiceLoginRequest
+	(*NodeDiff)(nil),                      // 75: swarmnet.v1.NodeDiff
+	(*PutSecretResponse)(nil),             // 76: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 77: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 78: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 79: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 80: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	4,  // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
-	40, // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
-	41, // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	42, // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	43, // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	44, // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	45, // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	45, // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	39, // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	43, // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	43, // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	46, // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	47, // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	48, // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	46, // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	47, // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	48, // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	49, // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	50, // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	51, // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	51, // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	45, // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	49, // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	49, // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	52, // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	53, // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	54, // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
 	15, // 14: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	49, // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	42, // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	50, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	51, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	52, // 19: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	53, // 20: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	52, // 21: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	42, // 22: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	54, // 23: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	40, // 24: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	44, // 25: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	55, // 26: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	55, // 27: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	56, // 28: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	57, // 29: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	58, // 30: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	59, // 31: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	59, // 32: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	55, // 33: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	55, // 34: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	55, // 35: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	60, // 36: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	48, // 37: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	51, // 38: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	40, // 39: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	58, // 40: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	59, // 41: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	61, // 42: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	38, // 43: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	5,  // 44: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	6,  // 45: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	7,  // 46: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	9,  // 47: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,  // 48: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	12, // 49: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	14, // 50: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,  // 51: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	17, // 52: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	18, // 53: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,  // 54: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	20, // 55: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	21, // 56: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,  // 57: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	0,  // 58: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	24, // 59: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	25, // 60: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,  // 61: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	2,  // 62: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,  // 63: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	26, // 64: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,  // 65: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	28, // 66: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,  // 67: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	62, // 68: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	63, // 69: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	64, // 70: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	65, // 71: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	66, // 72: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	30, // 73: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	32, // 74: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	34, // 75: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	36, // 76: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	60, // 77: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	60, // 78: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	8,  // 79: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	10, // 80: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	11, // 81: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	13, // 82: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	16, // 83: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	48, // 84: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	48, // 85: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	19, // 86: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	67, // 87: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	51, // 88: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	22, // 89: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	51, // 90: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	23, // 91: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	40, // 92: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	40, // 93: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	40, // 94: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	3,  // 95: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	40, // 96: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	27, // 97: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	40, // 98: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	40, // 99: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	29, // 100: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	68, // 101: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	69, // 102: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	70, // 103: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	71, // 104: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	72, // 105: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	31, // 106: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	33, // 107: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	35, // 108: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	37, // 109: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	77, // [77:110] is the sub-list for method output_type
-	44, // [44:77] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	55, // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	48, // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	56, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	57, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	58, // 19: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	59, // 20: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	58, // 21: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	48, // 22: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	60, // 23: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	61, // 24: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	60, // 25: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	48, // 26: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	62, // 27: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	46, // 28: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	50, // 29: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	63, // 30: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	63, // 31: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	64, // 32: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	65, // 33: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	66, // 34: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	67, // 35: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	67, // 36: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	63, // 37: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	63, // 38: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	63, // 39: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	68, // 40: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	54, // 41: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	57, // 42: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	46, // 43: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	66, // 44: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	67, // 45: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	59, // 46: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	69, // 47: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	44, // 48: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	5,  // 49: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	6,  // 50: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	7,  // 51: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	9,  // 52: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,  // 53: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	12, // 54: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	14, // 55: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,  // 56: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	17, // 57: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	18, // 58: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,  // 59: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	20, // 60: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	21, // 61: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,  // 62: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	0,  // 63: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	30, // 64: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	31, // 65: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,  // 66: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	2,  // 67: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,  // 68: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	32, // 69: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,  // 70: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	34, // 71: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,  // 72: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	24, // 73: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	25, // 74: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,  // 75: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	27, // 76: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	28, // 77: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,  // 78: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	70, // 79: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	71, // 80: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	72, // 81: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	73, // 82: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	74, // 83: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	36, // 84: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	38, // 85: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	40, // 86: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	42, // 87: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	68, // 88: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	68, // 89: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	8,  // 90: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	10, // 91: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	11, // 92: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	13, // 93: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	16, // 94: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	54, // 95: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	54, // 96: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	19, // 97: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	75, // 98: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	57, // 99: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	22, // 100: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	57, // 101: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	23, // 102: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	46, // 103: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	46, // 104: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	46, // 105: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	3,  // 106: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	46, // 107: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	33, // 108: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	46, // 109: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	46, // 110: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	35, // 111: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	59, // 112: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	26, // 113: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	59, // 114: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	59, // 115: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	59, // 116: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29, // 117: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	76, // 118: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	77, // 119: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	78, // 120: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	79, // 121: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	80, // 122: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	37, // 123: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	39, // 124: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	41, // 125: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	43, // 126: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	88, // [88:127] is the sub-list for method output_type
+	49, // [49:88] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -3132,13 +3494,14 @@ func file_swarmnet_v1_control_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
-	file_swarmnet_v1_control_proto_msgTypes[37].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[43].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),
 		(*Event_Network)(nil),
 		(*Event_Service)(nil),
 		(*Event_Task)(nil),
 		(*Event_Endpoint)(nil),
+		(*Event_Address)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3146,7 +3509,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,39 +19,45 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Control_GetCluster_FullMethodName        = "/swarmnet.v1.Control/GetCluster"
-	Control_UpdateCluster_FullMethodName     = "/swarmnet.v1.Control/UpdateCluster"
-	Control_CreateJoinToken_FullMethodName   = "/swarmnet.v1.Control/CreateJoinToken"
-	Control_ListJoinTokens_FullMethodName    = "/swarmnet.v1.Control/ListJoinTokens"
-	Control_RemoveJoinToken_FullMethodName   = "/swarmnet.v1.Control/RemoveJoinToken"
-	Control_GetJoinToken_FullMethodName      = "/swarmnet.v1.Control/GetJoinToken"
-	Control_ListNodes_FullMethodName         = "/swarmnet.v1.Control/ListNodes"
-	Control_GetNode_FullMethodName           = "/swarmnet.v1.Control/GetNode"
-	Control_UpdateNode_FullMethodName        = "/swarmnet.v1.Control/UpdateNode"
-	Control_RemoveNode_FullMethodName        = "/swarmnet.v1.Control/RemoveNode"
-	Control_DiffNode_FullMethodName          = "/swarmnet.v1.Control/DiffNode"
-	Control_CreateNetwork_FullMethodName     = "/swarmnet.v1.Control/CreateNetwork"
-	Control_ListNetworks_FullMethodName      = "/swarmnet.v1.Control/ListNetworks"
-	Control_GetNetwork_FullMethodName        = "/swarmnet.v1.Control/GetNetwork"
-	Control_RemoveNetwork_FullMethodName     = "/swarmnet.v1.Control/RemoveNetwork"
-	Control_CreateService_FullMethodName     = "/swarmnet.v1.Control/CreateService"
-	Control_UpdateService_FullMethodName     = "/swarmnet.v1.Control/UpdateService"
-	Control_ReleaseSlot_FullMethodName       = "/swarmnet.v1.Control/ReleaseSlot"
-	Control_RebalanceServices_FullMethodName = "/swarmnet.v1.Control/RebalanceServices"
-	Control_RollbackService_FullMethodName   = "/swarmnet.v1.Control/RollbackService"
-	Control_ListServices_FullMethodName      = "/swarmnet.v1.Control/ListServices"
-	Control_GetService_FullMethodName        = "/swarmnet.v1.Control/GetService"
-	Control_WaitService_FullMethodName       = "/swarmnet.v1.Control/WaitService"
-	Control_RemoveService_FullMethodName     = "/swarmnet.v1.Control/RemoveService"
-	Control_PutSecret_FullMethodName         = "/swarmnet.v1.Control/PutSecret"
-	Control_ListSecrets_FullMethodName       = "/swarmnet.v1.Control/ListSecrets"
-	Control_GetSecret_FullMethodName         = "/swarmnet.v1.Control/GetSecret"
-	Control_RemoveSecret_FullMethodName      = "/swarmnet.v1.Control/RemoveSecret"
-	Control_SetServiceLogin_FullMethodName   = "/swarmnet.v1.Control/SetServiceLogin"
-	Control_ServiceLogs_FullMethodName       = "/swarmnet.v1.Control/ServiceLogs"
-	Control_ListTasks_FullMethodName         = "/swarmnet.v1.Control/ListTasks"
-	Control_ListEndpoints_FullMethodName     = "/swarmnet.v1.Control/ListEndpoints"
-	Control_Events_FullMethodName            = "/swarmnet.v1.Control/Events"
+	Control_GetCluster_FullMethodName            = "/swarmnet.v1.Control/GetCluster"
+	Control_UpdateCluster_FullMethodName         = "/swarmnet.v1.Control/UpdateCluster"
+	Control_CreateJoinToken_FullMethodName       = "/swarmnet.v1.Control/CreateJoinToken"
+	Control_ListJoinTokens_FullMethodName        = "/swarmnet.v1.Control/ListJoinTokens"
+	Control_RemoveJoinToken_FullMethodName       = "/swarmnet.v1.Control/RemoveJoinToken"
+	Control_GetJoinToken_FullMethodName          = "/swarmnet.v1.Control/GetJoinToken"
+	Control_ListNodes_FullMethodName             = "/swarmnet.v1.Control/ListNodes"
+	Control_GetNode_FullMethodName               = "/swarmnet.v1.Control/GetNode"
+	Control_UpdateNode_FullMethodName            = "/swarmnet.v1.Control/UpdateNode"
+	Control_RemoveNode_FullMethodName            = "/swarmnet.v1.Control/RemoveNode"
+	Control_DiffNode_FullMethodName              = "/swarmnet.v1.Control/DiffNode"
+	Control_CreateNetwork_FullMethodName         = "/swarmnet.v1.Control/CreateNetwork"
+	Control_ListNetworks_FullMethodName          = "/swarmnet.v1.Control/ListNetworks"
+	Control_GetNetwork_FullMethodName            = "/swarmnet.v1.Control/GetNetwork"
+	Control_RemoveNetwork_FullMethodName         = "/swarmnet.v1.Control/RemoveNetwork"
+	Control_CreateService_FullMethodName         = "/swarmnet.v1.Control/CreateService"
+	Control_UpdateService_FullMethodName         = "/swarmnet.v1.Control/UpdateService"
+	Control_ReleaseSlot_FullMethodName           = "/swarmnet.v1.Control/ReleaseSlot"
+	Control_RebalanceServices_FullMethodName     = "/swarmnet.v1.Control/RebalanceServices"
+	Control_RollbackService_FullMethodName       = "/swarmnet.v1.Control/RollbackService"
+	Control_ListServices_FullMethodName          = "/swarmnet.v1.Control/ListServices"
+	Control_GetService_FullMethodName            = "/swarmnet.v1.Control/GetService"
+	Control_WaitService_FullMethodName           = "/swarmnet.v1.Control/WaitService"
+	Control_RemoveService_FullMethodName         = "/swarmnet.v1.Control/RemoveService"
+	Control_CreateFloatingAddress_FullMethodName = "/swarmnet.v1.Control/CreateFloatingAddress"
+	Control_ListFloatingAddresses_FullMethodName = "/swarmnet.v1.Control/ListFloatingAddresses"
+	Control_GetFloatingAddress_FullMethodName    = "/swarmnet.v1.Control/GetFloatingAddress"
+	Control_UpdateFloatingAddress_FullMethodName = "/swarmnet.v1.Control/UpdateFloatingAddress"
+	Control_MoveFloatingAddress_FullMethodName   = "/swarmnet.v1.Control/MoveFloatingAddress"
+	Control_RemoveFloatingAddress_FullMethodName = "/swarmnet.v1.Control/RemoveFloatingAddress"
+	Control_PutSecret_FullMethodName             = "/swarmnet.v1.Control/PutSecret"
+	Control_ListSecrets_FullMethodName           = "/swarmnet.v1.Control/ListSecrets"
+	Control_GetSecret_FullMethodName             = "/swarmnet.v1.Control/GetSecret"
+	Control_RemoveSecret_FullMethodName          = "/swarmnet.v1.Control/RemoveSecret"
+	Control_SetServiceLogin_FullMethodName       = "/swarmnet.v1.Control/SetServiceLogin"
+	Control_ServiceLogs_FullMethodName           = "/swarmnet.v1.Control/ServiceLogs"
+	Control_ListTasks_FullMethodName             = "/swarmnet.v1.Control/ListTasks"
+	Control_ListEndpoints_FullMethodName         = "/swarmnet.v1.Control/ListEndpoints"
+	Control_Events_FullMethodName                = "/swarmnet.v1.Control/Events"
 )
 
 // ControlClient is the client API for Control service.
@@ -146,6 +152,19 @@ type ControlClient interface {
 	WaitService(ctx context.Context, in *WaitServiceRequest, opts ...grpc.CallOption) (*Service, error)
 	// RemoveService removes a service. Its tasks are stopped after the call.
 	RemoveService(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveServiceResponse, error)
+	// CreateFloatingAddress creates a floating address. It fails if no node could hold it, or if a host answers for it
+	// already. A node takes it after the call. It needs feature level 4.
+	CreateFloatingAddress(ctx context.Context, in *CreateFloatingAddressRequest, opts ...grpc.CallOption) (*FloatingAddress, error)
+	// ListFloatingAddresses returns all floating addresses. There are few, so it has no pages.
+	ListFloatingAddresses(ctx context.Context, in *ListFloatingAddressesRequest, opts ...grpc.CallOption) (*ListFloatingAddressesResponse, error)
+	// GetFloatingAddress returns a floating address. The reference may also be one of its IP addresses.
+	GetFloatingAddress(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*FloatingAddress, error)
+	// UpdateFloatingAddress changes the spec of a floating address. It fails if no node could hold it then.
+	UpdateFloatingAddress(ctx context.Context, in *UpdateFloatingAddressRequest, opts ...grpc.CallOption) (*FloatingAddress, error)
+	// MoveFloatingAddress asks the holder to hand a floating address over. That happens after the call.
+	MoveFloatingAddress(ctx context.Context, in *MoveFloatingAddressRequest, opts ...grpc.CallOption) (*FloatingAddress, error)
+	// RemoveFloatingAddress removes a floating address on which no service publishes a port.
+	RemoveFloatingAddress(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveFloatingAddressResponse, error)
 	// PutSecret creates a secret or a config, or gives it a new version. Each service that has an older version is then
 	// updated, but no job: a job gets the newest version when it runs again. It needs feature level 4.
 	PutSecret(ctx context.Context, in *PutSecretRequest, opts ...grpc.CallOption) (*PutSecretResponse, error)
@@ -420,6 +439,66 @@ func (c *controlClient) RemoveService(ctx context.Context, in *ObjectRef, opts .
 	return out, nil
 }
 
+func (c *controlClient) CreateFloatingAddress(ctx context.Context, in *CreateFloatingAddressRequest, opts ...grpc.CallOption) (*FloatingAddress, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FloatingAddress)
+	err := c.cc.Invoke(ctx, Control_CreateFloatingAddress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ListFloatingAddresses(ctx context.Context, in *ListFloatingAddressesRequest, opts ...grpc.CallOption) (*ListFloatingAddressesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListFloatingAddressesResponse)
+	err := c.cc.Invoke(ctx, Control_ListFloatingAddresses_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) GetFloatingAddress(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*FloatingAddress, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FloatingAddress)
+	err := c.cc.Invoke(ctx, Control_GetFloatingAddress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) UpdateFloatingAddress(ctx context.Context, in *UpdateFloatingAddressRequest, opts ...grpc.CallOption) (*FloatingAddress, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FloatingAddress)
+	err := c.cc.Invoke(ctx, Control_UpdateFloatingAddress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) MoveFloatingAddress(ctx context.Context, in *MoveFloatingAddressRequest, opts ...grpc.CallOption) (*FloatingAddress, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FloatingAddress)
+	err := c.cc.Invoke(ctx, Control_MoveFloatingAddress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) RemoveFloatingAddress(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveFloatingAddressResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RemoveFloatingAddressResponse)
+	err := c.cc.Invoke(ctx, Control_RemoveFloatingAddress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) PutSecret(ctx context.Context, in *PutSecretRequest, opts ...grpc.CallOption) (*PutSecretResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PutSecretResponse)
@@ -620,6 +699,19 @@ type ControlServer interface {
 	WaitService(context.Context, *WaitServiceRequest) (*Service, error)
 	// RemoveService removes a service. Its tasks are stopped after the call.
 	RemoveService(context.Context, *ObjectRef) (*RemoveServiceResponse, error)
+	// CreateFloatingAddress creates a floating address. It fails if no node could hold it, or if a host answers for it
+	// already. A node takes it after the call. It needs feature level 4.
+	CreateFloatingAddress(context.Context, *CreateFloatingAddressRequest) (*FloatingAddress, error)
+	// ListFloatingAddresses returns all floating addresses. There are few, so it has no pages.
+	ListFloatingAddresses(context.Context, *ListFloatingAddressesRequest) (*ListFloatingAddressesResponse, error)
+	// GetFloatingAddress returns a floating address. The reference may also be one of its IP addresses.
+	GetFloatingAddress(context.Context, *ObjectRef) (*FloatingAddress, error)
+	// UpdateFloatingAddress changes the spec of a floating address. It fails if no node could hold it then.
+	UpdateFloatingAddress(context.Context, *UpdateFloatingAddressRequest) (*FloatingAddress, error)
+	// MoveFloatingAddress asks the holder to hand a floating address over. That happens after the call.
+	MoveFloatingAddress(context.Context, *MoveFloatingAddressRequest) (*FloatingAddress, error)
+	// RemoveFloatingAddress removes a floating address on which no service publishes a port.
+	RemoveFloatingAddress(context.Context, *ObjectRef) (*RemoveFloatingAddressResponse, error)
 	// PutSecret creates a secret or a config, or gives it a new version. Each service that has an older version is then
 	// updated, but no job: a job gets the newest version when it runs again. It needs feature level 4.
 	PutSecret(context.Context, *PutSecretRequest) (*PutSecretResponse, error)
@@ -725,6 +817,24 @@ func (UnimplementedControlServer) WaitService(context.Context, *WaitServiceReque
 }
 func (UnimplementedControlServer) RemoveService(context.Context, *ObjectRef) (*RemoveServiceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveService not implemented")
+}
+func (UnimplementedControlServer) CreateFloatingAddress(context.Context, *CreateFloatingAddressRequest) (*FloatingAddress, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateFloatingAddress not implemented")
+}
+func (UnimplementedControlServer) ListFloatingAddresses(context.Context, *ListFloatingAddressesRequest) (*ListFloatingAddressesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListFloatingAddresses not implemented")
+}
+func (UnimplementedControlServer) GetFloatingAddress(context.Context, *ObjectRef) (*FloatingAddress, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetFloatingAddress not implemented")
+}
+func (UnimplementedControlServer) UpdateFloatingAddress(context.Context, *UpdateFloatingAddressRequest) (*FloatingAddress, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateFloatingAddress not implemented")
+}
+func (UnimplementedControlServer) MoveFloatingAddress(context.Context, *MoveFloatingAddressRequest) (*FloatingAddress, error) {
+	return nil, status.Error(codes.Unimplemented, "method MoveFloatingAddress not implemented")
+}
+func (UnimplementedControlServer) RemoveFloatingAddress(context.Context, *ObjectRef) (*RemoveFloatingAddressResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RemoveFloatingAddress not implemented")
 }
 func (UnimplementedControlServer) PutSecret(context.Context, *PutSecretRequest) (*PutSecretResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PutSecret not implemented")
@@ -1206,6 +1316,114 @@ func _Control_RemoveService_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_CreateFloatingAddress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateFloatingAddressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).CreateFloatingAddress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_CreateFloatingAddress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).CreateFloatingAddress(ctx, req.(*CreateFloatingAddressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ListFloatingAddresses_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListFloatingAddressesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ListFloatingAddresses(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ListFloatingAddresses_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ListFloatingAddresses(ctx, req.(*ListFloatingAddressesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_GetFloatingAddress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObjectRef)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).GetFloatingAddress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_GetFloatingAddress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).GetFloatingAddress(ctx, req.(*ObjectRef))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_UpdateFloatingAddress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateFloatingAddressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).UpdateFloatingAddress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_UpdateFloatingAddress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).UpdateFloatingAddress(ctx, req.(*UpdateFloatingAddressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_MoveFloatingAddress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MoveFloatingAddressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).MoveFloatingAddress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_MoveFloatingAddress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).MoveFloatingAddress(ctx, req.(*MoveFloatingAddressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_RemoveFloatingAddress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObjectRef)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).RemoveFloatingAddress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_RemoveFloatingAddress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).RemoveFloatingAddress(ctx, req.(*ObjectRef))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_PutSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PutSecretRequest)
 	if err := dec(in); err != nil {
@@ -1456,6 +1674,30 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveService",
 			Handler:    _Control_RemoveService_Handler,
+		},
+		{
+			MethodName: "CreateFloatingAddress",
+			Handler:    _Control_CreateFloatingAddress_Handler,
+		},
+		{
+			MethodName: "ListFloatingAddresses",
+			Handler:    _Control_ListFloatingAddresses_Handler,
+		},
+		{
+			MethodName: "GetFloatingAddress",
+			Handler:    _Control_GetFloatingAddress_Handler,
+		},
+		{
+			MethodName: "UpdateFloatingAddress",
+			Handler:    _Control_UpdateFloatingAddress_Handler,
+		},
+		{
+			MethodName: "MoveFloatingAddress",
+			Handler:    _Control_MoveFloatingAddress_Handler,
+		},
+		{
+			MethodName: "RemoveFloatingAddress",
+			Handler:    _Control_RemoveFloatingAddress_Handler,
 		},
 		{
 			MethodName: "PutSecret",

@@ -1,0 +1,301 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/cli/view"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (a *app) addressCmd() *cobra.Command {
+	cmd := group(&cobra.Command{Use: "address", Short: "Manage floating addresses: one address for the whole cluster",
+		Long: `Manage floating addresses. One node at a time answers for each on the nodes' LAN, and all published
+ports answer there. If that node fails, another takes over, also while there is no manager.
+
+"service create --publish published=443,target=443,ip=ADDRESS" publishes a port on one such address
+only. Docker has no such commands.`})
+	cmd.AddCommand(a.addressCreateCmd(), a.addressLsCmd(), a.addressInspectCmd(), a.addressUpdateCmd(),
+		a.addressMoveCmd(), a.addressRmCmd())
+	return cmd
+}
+
+func addressNames(ctx context.Context, c pb.ControlClient) (refs []ref, err error) {
+	all, err := ops.ListFloatingAddresses(ctx, c)
+	for _, f := range all {
+		refs = append(refs, ref{f.Spec.Name, string(f.ID)})
+	}
+	return refs, err
+}
+
+// parseConstraints returns constraints in the spelling of a spec.
+func parseConstraints(texts []string) (out []string, _ error) {
+	for _, text := range texts {
+		c, err := swarmnet.ParseConstraint(text)
+		if err != nil {
+			return nil, usageError{err}
+		}
+		out = append(out, c.String())
+	}
+	return out, nil
+}
+
+const (
+	interfaceHelp = "link that gets the address (default: the one in whose subnet it lies)"
+	detachHelp    = "do not wait until a node holds it"
+)
+
+func (a *app) addressCreateCmd() *cobra.Command {
+	var (
+		ips, constraints, labels []string
+		spec                     swarmnet.FloatingSpec
+		detach                   bool
+	)
+	cmd := &cobra.Command{Use: "create [FLAGS] NAME", DisableFlagsInUseLine: true, Short: "Create a floating address",
+		Long: `Create a floating address, print its id, and wait until a node holds it. It must be a free address of
+the nodes' LAN. If another host answers for it, the command fails with that host's MAC address.
+
+Every active node that meets the constraints and has a working link in its subnet may hold it.`,
+		Example: "  swarmnet address create --ip 192.0.2.100 front\n" +
+			"  swarmnet address create --ip 192.0.2.101 --constraint node.role==manager admin",
+		Args: exactly("NAME"), ValidArgsFunction: cobra.NoFileCompletions}
+	cmd.Flags().StringArrayVar(&ips, "ip", nil, "IP address; twice for one of each family, which move together")
+	cmd.Flags().StringArrayVar(&constraints, "constraint", nil, "condition on its holder, as for a service; repeatable")
+	cmd.Flags().StringVar(&spec.Interface, "interface", "", interfaceHelp)
+	cmd.Flags().StringArrayVarP(&labels, "label", "l", nil, "KEY=VALUE; repeatable")
+	cmd.Flags().BoolVarP(&detach, "detach", "d", false, detachHelp)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if spec.Name = args[0]; len(ips) == 0 {
+			return usagef("--ip is missing: a free address of the nodes' LAN is wanted")
+		}
+		for _, text := range ips {
+			ip, err := netip.ParseAddr(text)
+			if err != nil {
+				return usagef("--ip %q: an IP address without a prefix length is wanted, such as 192.0.2.100", text)
+			}
+			spec.IPs = append(spec.IPs, ip)
+		}
+		if spec.Constraints, err = parseConstraints(constraints); err != nil {
+			return err
+		}
+		if spec.Labels, err = parse.Labels("label", labels); err == nil {
+			err = spec.Validate()
+		}
+		if err != nil {
+			return usageError{err}
+		}
+		f, err := a.ops().CreateFloatingAddress(cmd.Context(), spec)
+		if err != nil {
+			return err
+		}
+		if fmt.Fprintln(a.stdout, f.ID); detach {
+			return nil
+		}
+		return a.awaitHolder(cmd.Context(), f, func(swarmnet.FloatingReport) bool { return true })
+	}
+	return cmd
+}
+
+// awaitHolder waits for a holder that accept agrees to, and names it.
+func (a *app) awaitHolder(ctx context.Context, f swarmnet.FloatingAddress, accept func(swarmnet.FloatingReport) bool,
+) error {
+	r, err := a.ops().AwaitHolder(ctx, f.ID, accept)
+	if err == nil {
+		fmt.Fprintln(a.stderr, printable(fmt.Sprintf("%s is on %s of node %s", ipsText(f), r.Interface, r.NodeName)))
+	}
+	return err
+}
+
+func ipsText(f swarmnet.FloatingAddress) string {
+	var texts []string
+	for _, ip := range f.Spec.IPs {
+		texts = append(texts, ip.String())
+	}
+	return strings.Join(texts, ", ")
+}
+
+func (a *app) addressLsCmd() *cobra.Command {
+	type (
+		address = swarmnet.FloatingAddress
+		row     struct {
+			ID, Name, IPs, Holder, Interface, Since, Constraints, Problem, Labels string
+			rowLabels
+		}
+	)
+	return lsCmd(a, lister[address, row]{
+		short:   "List floating addresses",
+		long:    "List the floating addresses, each with the node that has last reported holding it.",
+		example: "  swarmnet address ls\n  swarmnet address ls --filter holder=n2",
+		columns: []column[row]{{"ID", "ID"}, {"NAME", "Name"}, {"ADDRESSES", "IPs"}, {"HOLDER", "Holder"},
+			{"SINCE", "Since"}, {"PROBLEM", "Problem"}},
+		quiet: func(r row) string { return r.ID },
+		list:  func(ctx context.Context, _ bool) ([]address, error) { return a.ops().FloatingAddresses(ctx) },
+		row: func(f address, noTrunc bool) row {
+			r := row{ID: shortID(f.ID, noTrunc), Name: f.Spec.Name, IPs: ipsText(f), Problem: ops.FloatingProblem(f),
+				Constraints: strings.Join(f.Spec.Constraints, ","), Labels: labelText(f.Spec.Labels),
+				rowLabels: rowLabels{f.Spec.Labels}}
+			if h, held := f.Holder(); held {
+				r.Holder, r.Interface, r.Since = h.NodeName, h.Interface, ago(h.Since, a.now())
+			}
+			return r
+		},
+		filters: map[string]filterFunc[address]{
+			"id":    func(f address, v string) bool { return strings.HasPrefix(string(f.ID), v) },
+			"name":  func(f address, v string) bool { return strings.HasPrefix(f.Spec.Name, v) },
+			"label": func(f address, v string) bool { return hasLabel(f.Spec.Labels, v) },
+			"holder": func(f address, v string) bool {
+				h, _ := f.Holder()
+				return h.NodeName == v || string(h.Node) == v
+			},
+		},
+	})
+}
+
+func (a *app) inspectAddress(ctx context.Context, ref string) (any, error) {
+	f, err := a.ops().FloatingAddress(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	holder, _ := f.Holder()
+	return view.Of(f).With(view.Of(struct{ Holder, Problem string }{holder.NodeName, ops.FloatingProblem(f)})), nil
+}
+
+func (a *app) addressInspectCmd() *cobra.Command {
+	cmd := inspectCmd(a, "ADDRESS", "Show all fields of floating addresses", a.complete(0, addressNames), a.inspectAddress)
+	cmd.Long = `Show all fields of floating addresses as a JSON array. ADDRESS is a name, an id or an IP address.
+Holder is the name of the node that holds it. Reports also has the nodes that fail to take it.`
+	cmd.Example = "  swarmnet address inspect --format '{{.Holder}}' front"
+	return cmd
+}
+
+func (a *app) addressUpdateCmd() *cobra.Command {
+	var (
+		addConstraints, rmConstraints, addLabels, rmLabels []string
+		link                                               string
+		detach                                             bool
+	)
+	cmd := &cobra.Command{Use: "update [FLAGS] ADDRESS", DisableFlagsInUseLine: true,
+		Short: "Change which nodes may hold a floating address",
+		Long: `Change the constraints, the interface or the labels of a floating address. If its holder may no longer
+hold it, it moves with its open connections. A change after which no node could hold it is refused.`,
+		Example: "  swarmnet address update --constraint-add node.hostname!=n1 front",
+		Args:    exactly("ADDRESS"), ValidArgsFunction: a.complete(1, addressNames)}
+	cmd.Flags().StringArrayVar(&addConstraints, "constraint-add", nil, "condition on its holder to add; repeatable")
+	cmd.Flags().StringArrayVar(&rmConstraints, "constraint-rm", nil, "condition to remove; repeatable")
+	cmd.Flags().StringVar(&link, "interface", "", `link that gets the address; "": the one in whose subnet it lies`)
+	cmd.Flags().StringArrayVar(&addLabels, "label-add", nil, "KEY=VALUE to set; repeatable")
+	cmd.Flags().StringArrayVar(&rmLabels, "label-rm", nil, "KEY of a label to remove; repeatable")
+	cmd.Flags().BoolVarP(&detach, "detach", "d", false, detachHelp)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		added, err := parseConstraints(addConstraints)
+		if err != nil {
+			return err
+		}
+		removed, err := parseConstraints(rmConstraints)
+		if err != nil {
+			return err
+		}
+		labels, err := parse.Labels("label-add", addLabels)
+		if err != nil {
+			return usageError{err}
+		}
+		ctx, relinked := cmd.Context(), cmd.Flags().Changed("interface")
+		f, err := a.ops().UpdateFloatingAddress(ctx, args[0], func(s *swarmnet.FloatingSpec) error {
+			for _, c := range removed {
+				if !slices.Contains(s.Constraints, c) {
+					return fmt.Errorf("address %s has no constraint %s", s.Name, c)
+				}
+			}
+			s.Constraints = append(slices.DeleteFunc(s.Constraints, func(c string) bool {
+				return slices.Contains(removed, c) || slices.Contains(added, c)
+			}), added...)
+			all := map[string]string{}
+			maps.Copy(all, s.Labels)
+			maps.DeleteFunc(all, func(key, _ string) bool { return slices.Contains(rmLabels, key) })
+			maps.Copy(all, labels)
+			if s.Labels = all; relinked {
+				s.Interface = link
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if fmt.Fprintln(a.stdout, args[0]); detach || len(added) == 0 && !relinked {
+			return nil
+		}
+		nodes, err := a.ops().Nodes(ctx)
+		if err != nil {
+			return err
+		}
+		return a.awaitHolder(ctx, f, func(r swarmnet.FloatingReport) bool {
+			excluded := func(n ops.Node) bool { return n.ID == r.Node && !f.Spec.Matches(n.Node) }
+			return !slices.ContainsFunc(nodes, excluded) && (link == "" || r.Interface == link)
+		})
+	}
+	return cmd
+}
+
+func (a *app) addressMoveCmd() *cobra.Command {
+	var detach bool
+	cmd := &cobra.Command{Use: "move [FLAGS] ADDRESS [NODE]", DisableFlagsInUseLine: true,
+		Short: "Hand a floating address to another node",
+		Long: `Hand a floating address to NODE, or to any other node that may hold it, and wait for that. No request
+fails. Open TCP connections still pass the former holder, for up to ten minutes.
+
+The address stays there until that node fails or is drained. Constraints keep it on certain nodes.`,
+		Example: "  swarmnet address move front\n  swarmnet address move front n2",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return nil
+			}
+			return exactly("ADDRESS", "NODE")(cmd, args)
+		},
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return a.complete(1, addressNames)(cmd, args, prefix)
+			}
+			return a.complete(2, nodeNames)(cmd, args, prefix)
+		}}
+	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "do not wait until it has moved")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		to := ""
+		if len(args) > 1 {
+			n, err := a.ops().GetNode(cmd.Context(), args[1])
+			if err != nil {
+				return err
+			}
+			to = n.GetId()
+		}
+		f, err := a.ops().MoveFloatingAddress(cmd.Context(), args[0], to)
+		if err != nil {
+			return err
+		}
+		if fmt.Fprintln(a.stdout, args[0]); detach {
+			return nil
+		}
+		return a.awaitHolder(cmd.Context(), f, func(r swarmnet.FloatingReport) bool {
+			return string(r.Node) == to || to == "" && r.Node != f.Move.From
+		})
+	}
+	return cmd
+}
+
+func (a *app) addressRmCmd() *cobra.Command {
+	return &cobra.Command{Use: "rm ADDRESS…", Aliases: []string{"remove"}, Short: "Remove floating addresses",
+		Long:    "Remove floating addresses, which ends their connections. No service may publish a port on them with ip=.",
+		Example: "  swarmnet address rm front",
+		Args:    atLeast("ADDRESS"), ValidArgsFunction: a.complete(0, addressNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.each(args, func(ref string) error { return a.ops().RemoveFloatingAddress(cmd.Context(), ref) })
+		}}
+}

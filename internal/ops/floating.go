@@ -1,0 +1,148 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// FloatingAddresses returns the floating addresses, sorted by name. Managers of an older version have none.
+func (c Client) FloatingAddresses(ctx context.Context) ([]swarmnet.FloatingAddress, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return ListFloatingAddresses(ctx, control)
+}
+
+// ListFloatingAddresses is FloatingAddresses for a connection.
+func ListFloatingAddresses(ctx context.Context, control pb.ControlClient) ([]swarmnet.FloatingAddress, error) {
+	r, err := control.ListFloatingAddresses(ctx, &pb.ListFloatingAddressesRequest{})
+	if err != nil && status.Code(err) != codes.Unimplemented {
+		return nil, err
+	}
+	out := make([]swarmnet.FloatingAddress, len(r.GetAddresses()))
+	for i, m := range r.GetAddresses() {
+		if out[i], err = wire.FloatingAddressFromProto(m); err != nil {
+			return nil, err
+		}
+	}
+	ordered.SortBy(out, func(a swarmnet.FloatingAddress) string { return ordered.NaturalKey(a.Spec.Name) })
+	return out, nil
+}
+
+// floating makes a call that returns a floating address.
+func (c Client) floating(ctx context.Context, call func(pb.ControlClient) (*pb.FloatingAddress, error),
+) (swarmnet.FloatingAddress, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return swarmnet.FloatingAddress{}, err
+	}
+	m, err := call(control)
+	if err != nil {
+		return swarmnet.FloatingAddress{}, err
+	}
+	return wire.FloatingAddressFromProto(m)
+}
+
+// FloatingAddress returns the floating address with a name, an id or an IP address.
+func (c Client) FloatingAddress(ctx context.Context, ref string) (swarmnet.FloatingAddress, error) {
+	return c.floating(ctx, func(control pb.ControlClient) (*pb.FloatingAddress, error) {
+		return control.GetFloatingAddress(ctx, &pb.ObjectRef{Ref: ref})
+	})
+}
+
+// CreateFloatingAddress creates a floating address. It does not wait for a holder.
+func (c Client) CreateFloatingAddress(ctx context.Context, s swarmnet.FloatingSpec) (swarmnet.FloatingAddress, error) {
+	return c.floating(ctx, func(control pb.ControlClient) (*pb.FloatingAddress, error) {
+		return control.CreateFloatingAddress(ctx, &pb.CreateFloatingAddressRequest{Spec: wire.FloatingSpecToProto(s)})
+	})
+}
+
+// UpdateFloatingAddress changes the spec of a floating address. It begins again if the address changes meanwhile.
+func (c Client) UpdateFloatingAddress(ctx context.Context, ref string, change func(*swarmnet.FloatingSpec) error,
+) (swarmnet.FloatingAddress, error) {
+	for {
+		a, err := c.FloatingAddress(ctx, ref)
+		if err == nil {
+			err = change(&a.Spec)
+		}
+		if err != nil {
+			return a, err
+		}
+		a, err = c.floating(ctx, func(control pb.ControlClient) (*pb.FloatingAddress, error) {
+			return control.UpdateFloatingAddress(ctx, &pb.UpdateFloatingAddressRequest{
+				Ref: string(a.ID), Spec: wire.FloatingSpecToProto(a.Spec), Version: a.Meta.Updated,
+			})
+		})
+		if wire.ErrorInfoOf(err).Reason != wire.ReasonVersionChanged {
+			return a, err
+		}
+	}
+}
+
+// MoveFloatingAddress asks the holder to hand an address to a node, or to any other if node is empty. It does not wait.
+func (c Client) MoveFloatingAddress(ctx context.Context, ref, node string) (swarmnet.FloatingAddress, error) {
+	return c.floating(ctx, func(control pb.ControlClient) (*pb.FloatingAddress, error) {
+		return control.MoveFloatingAddress(ctx, &pb.MoveFloatingAddressRequest{Ref: ref, Node: node})
+	})
+}
+
+// RemoveFloatingAddress removes a floating address.
+func (c Client) RemoveFloatingAddress(ctx context.Context, ref string) error {
+	control, err := c.control(ctx)
+	if err == nil {
+		_, err = control.RemoveFloatingAddress(ctx, &pb.ObjectRef{Ref: ref})
+	}
+	return err
+}
+
+const (
+	holderTimeout = 30 * time.Second
+	holderPoll    = 50 * time.Millisecond
+)
+
+// AwaitHolder waits until a node that accept agrees to holds a floating address, and returns its report.
+func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept func(swarmnet.FloatingReport) bool,
+) (swarmnet.FloatingReport, error) {
+	for end := time.Now().Add(holderTimeout); ; time.Sleep(holderPoll) {
+		a, err := c.FloatingAddress(ctx, string(id))
+		if err != nil {
+			return swarmnet.FloatingReport{}, err
+		}
+		r, held := a.Holder()
+		switch {
+		case held && accept(r):
+			return r, nil
+		case time.Now().Before(end):
+		case held:
+			return r, fmt.Errorf("address %s is still on node %s after %s: see `swarmnet doctor` there",
+				a.Spec.Name, r.NodeName, holderTimeout)
+		default:
+			return r, fmt.Errorf("address %s has no holder after %s: %s", a.Spec.Name, holderTimeout, FloatingProblem(a))
+		}
+	}
+}
+
+// FloatingProblem returns what is wrong with a floating address, or "".
+func FloatingProblem(a swarmnet.FloatingAddress) string {
+	r, held := a.Holder()
+	if !held && len(a.Reports) == 0 {
+		return "no active node meets its constraints and has a link for it"
+	}
+	if !held {
+		r = a.Reports[len(a.Reports)-1]
+	}
+	if r.Problem == "" {
+		return ""
+	}
+	return r.NodeName + ": " + r.Problem
+}

@@ -1,0 +1,252 @@
+package state
+
+import (
+	"iter"
+	"net/netip"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+const (
+	// maxFloating limits the floating addresses, because every change of a node's assignments lists them.
+	maxFloating = 64
+	// maxFloatingReports limits the reports of an address beyond which only those of holders are added.
+	maxFloatingReports = 8
+)
+
+// FloatingAddresses returns all floating addresses, ordered by id.
+func (s *State) FloatingAddresses() iter.Seq[swarmnet.FloatingAddress] { return values(&s.floating) }
+
+// FloatingAddress returns the floating address with an id.
+func (s *State) FloatingAddress(id swarmnet.FloatingID) (swarmnet.FloatingAddress, bool) {
+	return value(&s.floating, string(id))
+}
+
+// FindFloating returns the floating address that ref refers to. Its IP addresses count as names.
+func (s *State) FindFloating(ref string) (swarmnet.FloatingAddress, *Rejection) {
+	a, ok := s.floatingNamed(ref)
+	if ip, err := netip.ParseAddr(ref); !ok && err == nil {
+		a, ok = s.floatingAt(ip)
+	}
+	return find(&s.floating, "address", ref, maybe(a, ok), func(a swarmnet.FloatingAddress) string { return a.Spec.Name })
+}
+
+func (s *State) floatingNamed(name string) (swarmnet.FloatingAddress, bool) {
+	return s.floatingWith(func(spec swarmnet.FloatingSpec) bool { return spec.Name == name })
+}
+
+func (s *State) floatingAt(ip netip.Addr) (swarmnet.FloatingAddress, bool) {
+	return s.floatingWith(func(spec swarmnet.FloatingSpec) bool { return slices.Contains(spec.IPs, ip) })
+}
+
+func (s *State) floatingWith(match func(swarmnet.FloatingSpec) bool) (swarmnet.FloatingAddress, bool) {
+	for a := range s.FloatingAddresses() {
+		if match(a.Spec) {
+			return a, true
+		}
+	}
+	return swarmnet.FloatingAddress{}, false
+}
+
+func (x *tx) floatingAddress(id swarmnet.FloatingID) (swarmnet.FloatingAddress, *Rejection) {
+	a, ok := x.s.FloatingAddress(id)
+	if !ok {
+		return a, reject(NotFound, "address %s does not exist", id).about(swarmnet.FloatingAddress{ID: id})
+	}
+	return a, nil
+}
+
+func (c CreateFloating) apply(x *tx) *Rejection {
+	a := swarmnet.FloatingAddress{ID: c.Address.ID, Spec: c.Address.Spec}
+	switch level := x.s.Level(); {
+	case level < swarmnet.FloatingLevel:
+		return reject(FailedPrecondition, "%v", needsLevel("a floating address", swarmnet.FloatingLevel, level))
+	case !swarmnet.ValidID(a.ID):
+		return reject(InvalidArgument, "%q is not the id of an address", a.ID)
+	case x.s.floating.has(string(a.ID)):
+		return reject(AlreadyExists, "address %s exists already", a.ID)
+	}
+	if r := x.checkFloatingSpec(a.ID, a.Spec); r != nil {
+		return r
+	}
+	if len(slices.Collect(x.s.FloatingAddresses())) >= maxFloating {
+		return reject(FailedPrecondition, "the cluster has %d floating addresses: more are not possible", maxFloating)
+	}
+	for _, ip := range a.Spec.IPs {
+		if r := x.checkFreeToFloat(ip); r != nil {
+			return r.field("ips")
+		}
+	}
+	put(x, a)
+	x.result.ID = string(a.ID)
+	return nil
+}
+
+func (x *tx) checkFloatingSpec(id swarmnet.FloatingID, spec swarmnet.FloatingSpec) *Rejection {
+	if err := spec.Validate(); err != nil {
+		return invalid(err)
+	}
+	if other, ok := x.s.floatingNamed(spec.Name); ok && other.ID != id {
+		return reject(AlreadyExists, "address %s exists already: choose another name", spec.Name).
+			about(other).field("name")
+	}
+	return nil
+}
+
+// checkFreeToFloat refuses an IP address that the cluster uses. A node that is off would not answer a probe for its own.
+func (x *tx) checkFreeToFloat(ip netip.Addr) *Rejection {
+	if other, ok := x.s.floatingAt(ip); ok {
+		return reject(AlreadyExists, "%s belongs to address %s already", ip, other.Spec.Name).about(other)
+	}
+	for n := range x.s.Nodes() {
+		if d := n.Description; d.VTEP.Unmap() == ip || d.GossipAddr.Addr().Unmap() == ip {
+			return reject(FailedPrecondition, "%s is the address of node %s: choose a free one", ip, n.Name()).about(n)
+		}
+	}
+	return nil
+}
+
+func (c UpdateFloating) apply(x *tx) *Rejection {
+	a, r := x.floatingAddress(c.ID)
+	if r == nil {
+		r = x.checkFloatingSpec(c.ID, c.Spec)
+	}
+	switch {
+	case r != nil:
+		return r
+	case c.Version != 0 && c.Version != a.Meta.Updated:
+		return reject(FailedPrecondition, "address %s was changed meanwhile: read it again", a.Spec.Name).
+			because(wire.ReasonVersionChanged).about(a)
+	case !slices.Equal(c.Spec.IPs, a.Spec.IPs):
+		return reject(InvalidArgument, "the IP addresses of %s cannot be changed: create another address", a.Spec.Name).
+			field("ips")
+	case !reflect.DeepEqual(c.Spec, a.Spec):
+		a.Spec = c.Spec
+		put(x, a)
+	}
+	return nil
+}
+
+func (c MoveFloating) apply(x *tx) *Rejection {
+	a, r := x.floatingAddress(c.ID)
+	if r != nil {
+		return r
+	}
+	holder, held := a.Holder()
+	if !held {
+		return reject(FailedPrecondition, "no node holds address %s: see `swarmnet address ls`", a.Spec.Name).about(a)
+	}
+	if c.To == holder.Node {
+		return nil
+	}
+	a.Move = swarmnet.FloatingMove{Number: a.Move.Number + 1, From: holder.Node, To: c.To}
+	put(x, a)
+	return nil
+}
+
+func (c RemoveFloating) apply(x *tx) *Rejection {
+	a, r := x.floatingAddress(c.ID)
+	if r != nil {
+		return r
+	}
+	var users []string
+	on := func(p swarmnet.PortSpec) bool { return slices.Contains(a.Spec.IPs, p.HostIP) }
+	for v := range x.s.Shared().Services() {
+		if !v.Removing && slices.ContainsFunc(v.Spec.Ports, on) {
+			users = append(users, v.Spec.Name)
+		}
+	}
+	if len(users) > 0 {
+		return reject(FailedPrecondition, "address %s is in use by %s: unpublish its ports with "+
+			"`swarmnet service update --publish-rm`", a.Spec.Name, someServices(users)).because(wire.ReasonInUse).about(a)
+	}
+	remove[swarmnet.FloatingAddress](x, a.ID)
+	return nil
+}
+
+func (c ReportFloating) apply(x *tx) *Rejection {
+	n, r := x.node(c.Node)
+	if r == nil && c.Epoch == n.Epoch { // else it is from an earlier start of the agent
+		x.setReports(n, c.Reports)
+	}
+	return r
+}
+
+// setReports replaces the reports of a node about all floating addresses.
+func (x *tx) setReports(n swarmnet.Node, reports []swarmnet.FloatingReport) {
+	for _, a := range slices.Collect(x.s.FloatingAddresses()) {
+		if next, changed := withReport(a, n, reports, x.m.At); changed {
+			a.Reports = next
+			put(x, a)
+		}
+	}
+}
+
+// withReport returns the reports of an address after a node has sent all of its own.
+func withReport(a swarmnet.FloatingAddress, n swarmnet.Node, sent []swarmnet.FloatingReport, now time.Time,
+) (reports []swarmnet.FloatingReport, changed bool) {
+	var was, is swarmnet.FloatingReport
+	at := slices.IndexFunc(a.Reports, func(r swarmnet.FloatingReport) bool { return r.Node == n.ID })
+	if reports = slices.Clone(a.Reports); at >= 0 {
+		was, reports = a.Reports[at], slices.Delete(reports, at, at+1)
+	}
+	if i := slices.IndexFunc(sent, func(r swarmnet.FloatingReport) bool { return r.Address == a.ID }); i >= 0 {
+		is = sent[i]
+	}
+	is.Node, is.NodeName, is.Since = n.ID, n.Name(), now
+	switch {
+	case is.Interface == was.Interface && is.Problem == was.Problem:
+		return nil, false
+	case is.Interface == "" && (is.Problem == "" || len(reports) >= maxFloatingReports):
+		if len(reports) == 0 {
+			reports = nil // as after a snapshot
+		}
+		return reports, at >= 0
+	case is.Interface != "" && was.Interface != "": // it has not taken the address anew
+		is.Since = was.Since
+		return slices.Insert(reports, at, is), true
+	}
+	return append(reports, is), true
+}
+
+// Reported reports whether the state has these reports of a node, and no others.
+func (s *State) Reported(node swarmnet.NodeID, reports []swarmnet.FloatingReport) bool {
+	for a := range s.FloatingAddresses() {
+		if _, changed := withReport(a, swarmnet.Node{ID: node}, reports, time.Time{}); changed {
+			return false
+		}
+	}
+	return true
+}
+
+// checkFloatingPorts refuses ports of the mesh on an address that does not float.
+func (x *tx) checkFloatingPorts(id swarmnet.ServiceID, ports []swarmnet.PortSpec) *Rejection {
+	old, _ := x.s.Service(id)
+	ingress, _ := x.s.IngressNetwork()
+	had := slices.ContainsFunc(old.Spec.Ports, swarmnet.PortSpec.Floats)
+	for _, p := range ports {
+		if !p.Floats() {
+			continue
+		}
+		if _, ok := x.s.floatingAt(p.HostIP); !ok {
+			return reject(FailedPrecondition, "port %s asks for %s, which is no floating address: "+
+				"create one with `swarmnet address create`, or publish with mode=host", p, p.HostIP).field("ports")
+		}
+		if p.HostIP.Is6() && !ingress.Spec.IPv6 {
+			return reject(FailedPrecondition, "port %s asks for %s, and the ingress network has no IPv6",
+				p, p.HostIP).field("ports")
+		}
+		if had { // an older node that has joined since must not prevent updates
+			continue
+		}
+		if r := x.needNodes(swarmnet.FloatingLevel, "a port on a floating address"); r != nil {
+			return r
+		}
+		had = true
+	}
+	return nil
+}
