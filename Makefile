@@ -92,7 +92,7 @@ CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.
   '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
 test-race:
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(REPORT)
-	$(RACETEST) $(MANY) -short -skip '^TestKernel' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
+	$(RACETEST) $(MANY) -short -timeout 4m -skip '^TestKernel' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
 test-race-full: $(BIN)/nsexec
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(RACED) $(REPORT)
