@@ -244,6 +244,7 @@ func (a *fakeAgent) run(ctx context.Context, conn *grpc.ClientConn) error {
 			select {
 			case msgs <- m:
 			case <-ctx.Done():
+				errs <- ctx.Err()
 				return
 			}
 		}
