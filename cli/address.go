@@ -170,7 +170,8 @@ func (a *app) inspectAddress(ctx context.Context, ref string) (any, error) {
 }
 
 func (a *app) addressInspectCmd() *cobra.Command {
-	cmd := inspectCmd(a, "ADDRESS", "Show all fields of floating addresses", a.complete(0, addressNames), a.inspectAddress)
+	complete := a.complete(0, addressNames)
+	cmd := inspectCmd(a, "ADDRESS", "Show all fields of floating addresses", complete, a.inspectAddress)
 	cmd.Long = `Show all fields of floating addresses as a JSON array. ADDRESS is a name, an id or an IP address.
 Holder is the name of the node that holds it. Reports also has the nodes that fail to take it.`
 	cmd.Example = "  swarmnet address inspect --format '{{.Holder}}' front"
@@ -292,7 +293,7 @@ The address stays there until that node fails or is drained. Constraints keep it
 
 func (a *app) addressRmCmd() *cobra.Command {
 	return &cobra.Command{Use: "rm ADDRESS…", Aliases: []string{"remove"}, Short: "Remove floating addresses",
-		Long:    "Remove floating addresses, which ends their connections. No service may publish a port on them with ip=.",
+		Long:    "Remove floating addresses, which ends their connections. No service may name them in a port's ip=.",
 		Example: "  swarmnet address rm front",
 		Args:    atLeast("ADDRESS"), ValidArgsFunction: a.complete(0, addressNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -73,8 +73,8 @@ type Port struct {
 	Protocol  swarmnet.Protocol
 	Published uint16
 	Mode      swarmnet.PublishMode
-	// HostIP restricts a port to one address of the host. The zero value means all addresses. Floating is set if it is a
-	// floating address, which the host may get at any time.
+	// HostIP restricts a port to one address of the host. The zero value means all addresses. Floating is set if it
+	// is a floating address, which the host may get at any time.
 	HostIP   netip.Addr
 	Floating bool
 	// Backends accept new connections, ordered by address. If the list is empty, the port is bound and refuses

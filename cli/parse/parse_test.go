@@ -33,13 +33,13 @@ func TestPublish(t *testing.T) {
 		"-1:80":                  `the published port "" is not`,
 		"+1:80":                  `the published port "+1" is not`,
 		"80/quic":                `"quic" is not a protocol`,
-		"192.0.2.1:80:80":        "host mode",
+		"192.0.2.1:80:80":        "long form",
 		"8080-8081:80":           "2 published ports for 1 target ports",
 		"82-80":                  "runs backwards",
 		"published=8080":         "target is missing",
 		"target=80,target=81":    "target is given twice",
 		"target=80,foo=1":        `there is no key "foo"`,
-		"target=80,ip=192.0.2.1": "mode=host only",
+		"target=80,ip=127.0.0.1": "takes mode=host",
 		"target=80,mode=mesh":    `"mesh" is not a publish mode`,
 	} {
 		p, err := Publish(in)

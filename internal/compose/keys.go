@@ -132,7 +132,8 @@ func serviceKeys() []key {
 func networkKeys() []key {
 	return rows(
 		each("ports", key{shape: objects, short: shortPort, identity: byPublished, keys: rows(
-			plain("target published protocol mode name"), noted("host_ip", "host mode, unless it is a floating address"),
+			plain("target published protocol mode name"),
+			noted("host_ip", "host mode, unless it is a floating address"),
 			pass("app_protocol", "ports are balanced by connection"))}),
 		each("networks", key{shape: named, listed: true, keys: rows(
 			each("aliases", key{shape: texts, whole: unlessEmpty}),

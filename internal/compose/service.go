@@ -171,7 +171,7 @@ func (b *builder) ports(service *node) (out []port) {
 			p.PublishMode = swarm.PortConfigPublishModeIngress
 		case p.PublishMode == swarm.PortConfigPublishModeIngress:
 			if b.floats != nil || !p.addr.IsGlobalUnicast() {
-				b.refuse(n.Place, "%s is no floating address: create one, leave host_ip out, or write mode host", p.addr)
+				b.refuse(n.Place, "%s is no floating address: leave host_ip out, or write mode host", p.addr)
 			}
 		default:
 			p.PublishMode = swarm.PortConfigPublishModeHost

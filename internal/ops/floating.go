@@ -127,7 +127,8 @@ func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept 
 			return r, fmt.Errorf("address %s is still on node %s after %s: see `swarmnet doctor` there",
 				a.Spec.Name, r.NodeName, holderTimeout)
 		default:
-			return r, fmt.Errorf("address %s has no holder after %s: %s", a.Spec.Name, holderTimeout, FloatingProblem(a))
+			return r, fmt.Errorf("address %s has no holder after %s: %s",
+				a.Spec.Name, holderTimeout, FloatingProblem(a))
 		}
 	}
 }

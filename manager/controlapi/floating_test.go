@@ -21,7 +21,8 @@ type floatingCluster struct{ *secretCluster }
 func newFloatingCluster(t *testing.T, level uint32) floatingCluster {
 	c := floatingCluster{newSecretCluster(t, level)}
 	c.api = controlapi.New(c)
-	c.wants("")(c.api.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: "in", Ingress: true}}))
+	ingress := &pb.NetworkSpec{Name: "ingress", Ingress: true}
+	c.wants("")(c.api.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: ingress}))
 	return c
 }
 
@@ -131,7 +132,8 @@ func TestTheHolderFollowsTheReports(t *testing.T) {
 	}
 
 	n, _ := c.s.Node(nodeID("new"))
-	c.apply(state.ReportFloating{Node: n.ID, Epoch: n.Epoch - 1}, state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.ID})
+	c.apply(state.ReportFloating{Node: n.ID, Epoch: n.Epoch - 1},
+		state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.ID})
 	a, err = c.api.GetFloatingAddress(t.Context(), &pb.ObjectRef{Ref: "front"})
 	if err != nil || len(a.GetReports()) != 1 || !strings.Contains(a.GetReports()[0].GetProblem(), "lost contact") {
 		t.Errorf("a holder without a session: %v, %v", a, err)

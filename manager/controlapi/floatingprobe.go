@@ -48,7 +48,8 @@ func unfit(spec swarmnet.FloatingSpec, n swarmnet.Node) string {
 	return ""
 }
 
-// checkHolders returns an error unless one of the nodes could hold an address. If that is new, no host may answer for it.
+// checkHolders returns an error unless one of the nodes could hold an address. If that is new, no host may
+// answer for it.
 func (s *Server) checkHolders(ctx context.Context, spec swarmnet.FloatingSpec, nodes iter.Seq[swarmnet.Node],
 	isNew bool) error {
 	var fit []swarmnet.Node

@@ -32,7 +32,8 @@ func (s *State) FindFloating(ref string) (swarmnet.FloatingAddress, *Rejection) 
 	if ip, err := netip.ParseAddr(ref); !ok && err == nil {
 		a, ok = s.floatingAt(ip)
 	}
-	return find(&s.floating, "address", ref, maybe(a, ok), func(a swarmnet.FloatingAddress) string { return a.Spec.Name })
+	name := func(a swarmnet.FloatingAddress) string { return a.Spec.Name }
+	return find(&s.floating, "address", ref, maybe(a, ok), name)
 }
 
 func (s *State) floatingNamed(name string) (swarmnet.FloatingAddress, bool) {
@@ -97,7 +98,7 @@ func (x *tx) checkFloatingSpec(id swarmnet.FloatingID, spec swarmnet.FloatingSpe
 	return nil
 }
 
-// checkFreeToFloat refuses an IP address that the cluster uses. A node that is off would not answer a probe for its own.
+// checkFreeToFloat refuses an IP address that the cluster uses. A node that is off would answer no probe.
 func (x *tx) checkFreeToFloat(ip netip.Addr) *Rejection {
 	if other, ok := x.s.floatingAt(ip); ok {
 		return reject(AlreadyExists, "%s belongs to address %s already", ip, other.Spec.Name).about(other)
@@ -162,7 +163,8 @@ func (c RemoveFloating) apply(x *tx) *Rejection {
 	}
 	if len(users) > 0 {
 		return reject(FailedPrecondition, "address %s is in use by %s: unpublish its ports with "+
-			"`swarmnet service update --publish-rm`", a.Spec.Name, someServices(users)).because(wire.ReasonInUse).about(a)
+			"`swarmnet service update --publish-rm`", a.Spec.Name, someServices(users)).
+			because(wire.ReasonInUse).about(a)
 	}
 	remove[swarmnet.FloatingAddress](x, a.ID)
 	return nil

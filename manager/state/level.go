@@ -120,8 +120,7 @@ func valueLevel(v protoreflect.EnumValueDescriptor) uint32 {
 // needNodes refuses a feature that a node of an older version would ignore. Nodes that are down do not count.
 func (x *tx) needNodes(level uint32, feature string) *Rejection {
 	if x.s.Level() < level {
-		return reject(FailedPrecondition, "%s needs feature level %d, and the cluster has %d: upgrade all managers first",
-			feature, level, x.s.Level())
+		return reject(FailedPrecondition, "%v", needsLevel(feature, level, x.s.Level()))
 	}
 	for n := range x.s.Nodes() {
 		described := n.Status.State == swarmnet.NodeReady || n.Status.State == swarmnet.NodeDisconnected
