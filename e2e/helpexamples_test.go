@@ -62,6 +62,8 @@ box db --network mynet --network app -p 5432:5432
 var exampleNeeds = map[string]string{
 	"--host 192.0.2.1:4747 --cert-path admin": "rm -rf admin; s cluster admin-cert -o admin",
 
+	"address update": "s address create --ip 192.0.2.100 front",
+
 	"cluster admin-cert revoke a": "s cluster admin-cert --name alice -o revoked",
 	"cluster init --adv":          "s cluster leave --force",
 	"cluster init --default":      "s cluster leave --force",
