@@ -168,9 +168,9 @@ func (m *manager) sendDelta(ss *served, cost *dispatcher.Cost) {
 		m.end(ss)
 		return
 	}
-	d, news := ss.feed.Delta(m.view)
-	cost.Add(d, news)
-	if !news {
+	d, changed := ss.feed.Delta(m.view)
+	cost.Add(d, changed)
+	if !changed {
 		m.acknowledge(ss)
 		return
 	}

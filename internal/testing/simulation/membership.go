@@ -11,8 +11,8 @@ const (
 	rejoinFirst, rejoinLast = 100 * time.Millisecond, 2300 * time.Millisecond
 )
 
-// news is what two daemons are about to notice of each other.
-type news struct {
+// notice is what two daemons are about to notice of each other.
+type notice struct {
 	talks bool
 	lives [2]int
 	at    time.Duration
@@ -35,7 +35,7 @@ func (w *World) memberships() {
 }
 
 func (w *World) membership(a, b *node) {
-	now, lives, coming := w.talks(a, b), [2]int{a.life, b.life}, &w.link(a, b).news
+	now, lives, coming := w.talks(a, b), [2]int{a.life, b.life}, &w.link(a, b).notice
 	says := func(of, about *node) bool { return of.daemon == nil || of.daemon.gossip.others[about.at].alive == now }
 	if says(a, b) && says(b, a) || coming.talks == now && coming.lives == lives && coming.at > w.now {
 		return
@@ -44,7 +44,7 @@ func (w *World) membership(a, b *node) {
 	if now {
 		d = w.between(rejoinFirst, rejoinLast)
 	}
-	*coming = news{now, lives, w.now + d}
+	*coming = notice{now, lives, w.now + d}
 	w.after(d, func() {
 		lists := func(of, about *node) bool { return of.daemon.gossip.others[about.at].listed }
 		if w.talks(a, b) != now || lives != [2]int{a.life, b.life} || now && !(lists(a, b) && lists(b, a)) {

@@ -35,9 +35,9 @@ type World struct {
 
 // link is the connection between two nodes.
 type link struct {
-	up    bool
-	since time.Duration // time of the last change of up
-	news  news
+	up     bool
+	since  time.Duration // time of the last change of up
+	notice notice
 }
 
 // node is a machine. State that ends with the daemon is in daemon instead.
