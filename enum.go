@@ -34,6 +34,8 @@ var (
 	nodeStateNames     = enum{"unknown", "ready", "disconnected", "down"}
 	serviceModeNames   = enum{"replicated", "global", "external", "replicated-job", "global-job"}
 	endpointModeNames  = enum{"vip", "dnsrr"}
+	affinityNames      = enum{"none", "client-ip"}
+	balanceNames       = enum{"auto", "least-connections"}
 	protocolNames      = enum{"tcp", "udp", "sctp"}
 	publishModeNames   = enum{"ingress", "host"}
 	updateOrderNames   = enum{"stop-first", "start-first"}
@@ -57,6 +59,8 @@ func (v Availability) String() string     { return availabilityNames.name(int(v)
 func (v NodeState) String() string        { return nodeStateNames.name(int(v)) }
 func (v ServiceMode) String() string      { return serviceModeNames.name(int(v)) }
 func (v EndpointMode) String() string     { return endpointModeNames.name(int(v)) }
+func (v Affinity) String() string         { return affinityNames.name(int(v)) }
+func (v Balance) String() string          { return balanceNames.name(int(v)) }
 func (v Protocol) String() string         { return protocolNames.name(int(v)) }
 func (v PublishMode) String() string      { return publishModeNames.name(int(v)) }
 func (v UpdateOrder) String() string      { return updateOrderNames.name(int(v)) }
@@ -96,6 +100,14 @@ func ParseServiceMode(s string) (ServiceMode, error) {
 
 func ParseEndpointMode(s string) (EndpointMode, error) {
 	return parseEnum[EndpointMode](endpointModeNames, "endpoint mode", s)
+}
+
+func ParseAffinity(s string) (Affinity, error) {
+	return parseEnum[Affinity](affinityNames, "affinity", s)
+}
+
+func ParseBalance(s string) (Balance, error) {
+	return parseEnum[Balance](balanceNames, "method of balancing", s)
 }
 
 func ParseProtocol(s string) (Protocol, error) {

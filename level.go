@@ -32,6 +32,8 @@ const (
 	// SealedLevel is the level from which a node encrypts the assignments on its disk.
 	SealedLevel = 3
 
+	// BalancingLevel is the level that a cluster and all its nodes need for ServiceSpec.HasBalancing.
+	BalancingLevel = 4
 	// FloatingLevel is the level of floating addresses, and of ports of the mesh on one of them.
 	FloatingLevel = 4
 	// SlotLevel is the level from which slots stay with their data, and tasks outlast the absence of their node.

@@ -72,6 +72,10 @@ type NodeDescription struct {
 	GossipPubKey []byte   // Ed25519; signs its gossip rows
 	Balancer     string   // balancer and its scheduler, if it has one: "ipvs rr", "nft"
 	BalancerWhy  string   // reason for that choice in a few words
+	// LeastForPorts and LeastForVIPs are set if it can balance published ports and virtual addresses by least
+	// connections.
+	LeastForPorts bool `json:",omitzero"`
+	LeastForVIPs  bool `json:",omitzero"`
 	// Routes are the destinations of the host's routes, ordered by address. They do not include default routes and our
 	// own. New networks get subnets that do not overlap them. Many routes close to each other are reported as one wider
 	// prefix. See ipam.Routes.

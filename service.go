@@ -149,6 +149,12 @@ type ServiceSpec struct {
 	// DrainDelay is the least time for which a task runs on after it has stopped getting new connections. 0 means
 	// DefaultDrainDelay.
 	DrainDelay time.Duration `json:",omitzero"`
+	// Affinity, Prefer and Balance determine the task of a new connection to a virtual address or a port on the mesh.
+	// Prefer has PreferLocal and entries of the form node.labels.KEY, nearest first: see Distance. Affinity and Balance
+	// choose among the nearest tasks that accept connections.
+	Affinity Affinity `json:",omitzero"`
+	Prefer   []string `json:",omitempty"`
+	Balance  Balance  `json:",omitzero"`
 	// DockerForm records how a client of Docker's API has written the spec. It has no effect on the service.
 	DockerForm string `json:"-"`
 }

@@ -35,6 +35,7 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 		FeatureLevel: version.FeatureLevel, Controllers: a.cfg.Workloads.Cgroup.Controllers(),
 		Containerd: a.describeContainerd(),
 	}
+	d.LeastForPorts, d.LeastForVIPs = a.cfg.Balancing.LeastConnections()
 	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9
 	var host unix.Sysinfo_t
 	if unix.Sysinfo(&host) == nil {

@@ -83,6 +83,10 @@ type Port struct {
 	// Draining are the backends that accept no new connections but may still have old ones. Lost are those among them
 	// with Task.Lost. Both are ordered.
 	Draining, Lost []Backend
+	// Affinity and LeastConnections are the service's choice among the backends: see Buckets. Ranks has an item for
+	// each of Backends if the service has an affinity or a preference: see Near.
+	Affinity, LeastConnections bool
+	Ranks                      []Rank
 	// BoundElsewhere means that a container engine binds the port, and this node only forwards it.
 	BoundElsewhere bool
 }
@@ -149,4 +153,9 @@ type VIP struct {
 	Draining []netip.Addr
 	// Lost are addresses on dead nodes and of stopping tasks, ordered. See Task.Lost.
 	Lost []netip.Addr
+	// Affinity, LeastConnections and Ranks are like those of Port: see Serving. With Affinity, Client is the address of
+	// the sandbox on the network. It is the IPv4 address if there is one, so that both families lead to the same task.
+	Affinity, LeastConnections bool
+	Ranks                      []Rank
+	Client                     netip.Addr
 }

@@ -113,8 +113,14 @@ func (b *meshBuilder) publish(by changes.Owner, p swarmnet.PortSpec, current, fo
 	if port == nil {
 		return
 	}
-	for _, ep := range gossip.Usable(b.set, b.view, current) {
+	usable := gossip.Usable(b.set, b.view, current)
+	for _, ep := range usable {
 		port.Backends = addBackends(port.Backends, b.set, ep, p.Target, carried)
+	}
+	if p.Mode == swarmnet.PublishIngress {
+		s := b.set.Services[by.Service]
+		port.Affinity, port.LeastConnections = choiceOf(s.Spec)
+		port.Ranks = ranksOf(b.set, s, usable, carried)
 	}
 	b.addCandidates(port, p, current, former, carried)
 }

@@ -29,20 +29,24 @@ func SpliceMesh(whole, was, is Mesh) (out Mesh, ok bool) {
 
 // patchPort applies the difference between some backends of a port to all of them.
 func patchPort(p, was, is Port) (Port, bool) {
-	var ok1, ok2, ok3 bool
+	var ok1, ok2, ok3, ok4 bool
+	p.Affinity, p.LeastConnections = is.Affinity, is.LeastConnections
+	p.Ranks, ok4 = ordered.PatchValues(p.Ranks, was.Ranks, is.Ranks, compareRanks)
 	p.Backends, ok1 = ordered.PatchValues(p.Backends, was.Backends, is.Backends, compareBackends)
 	p.Draining, ok2 = ordered.PatchValues(p.Draining, was.Draining, is.Draining, compareBackends)
 	p.Lost, ok3 = ordered.PatchValues(p.Lost, was.Lost, is.Lost, compareBackends)
-	return p, ok1 && ok2 && ok3
+	return p, ok1 && ok2 && ok3 && ok4
 }
 
 // patchVIP does the same for a virtual address.
 func patchVIP(v, was, is VIP) (VIP, bool) {
-	var ok1, ok2, ok3 bool
+	var ok1, ok2, ok3, ok4 bool
+	v.Affinity, v.LeastConnections = is.Affinity, is.LeastConnections
+	v.Ranks, ok4 = ordered.PatchValues(v.Ranks, was.Ranks, is.Ranks, compareRanks)
 	v.Backends, ok1 = ordered.PatchValues(v.Backends, was.Backends, is.Backends, netip.Addr.Compare)
 	v.Draining, ok2 = ordered.PatchValues(v.Draining, was.Draining, is.Draining, netip.Addr.Compare)
 	v.Lost, ok3 = ordered.PatchValues(v.Lost, was.Lost, is.Lost, netip.Addr.Compare)
-	return v, ok1 && ok2 && ok3 && v.Service == was.Service && v.Service == is.Service
+	return v, ok1 && ok2 && ok3 && ok4 && v.Service == was.Service && v.Service == is.Service
 }
 
 // keeps reports whether some ports have the same owners in a list. If not, an owner has lost a port to another, or has
@@ -96,12 +100,14 @@ func compareVIPs(a, b VIP) int { return a.Addr.Compare(b.Addr) }
 func (p Port) Equal(q Port) bool {
 	return p.Published == q.Published && p.Protocol == q.Protocol && p.Service == q.Service && p.Task == q.Task && p.Mode == q.Mode && p.HostIP == q.HostIP &&
 		p.BoundElsewhere == q.BoundElsewhere && p.Floating == q.Floating &&
+		p.Affinity == q.Affinity && p.LeastConnections == q.LeastConnections && ordered.EqualLists(p.Ranks, q.Ranks) &&
 		ordered.EqualLists(p.Backends, q.Backends) && ordered.EqualLists(p.Draining, q.Draining) && ordered.EqualLists(p.Lost, q.Lost)
 }
 
 // Equal reports whether two virtual addresses are equal.
 func (v VIP) Equal(w VIP) bool {
-	return v.Addr == w.Addr && v.Service == w.Service &&
+	return v.Addr == w.Addr && v.Service == w.Service && v.Client == w.Client &&
+		v.Affinity == w.Affinity && v.LeastConnections == w.LeastConnections && ordered.EqualLists(v.Ranks, w.Ranks) &&
 		ordered.EqualLists(v.Backends, w.Backends) && ordered.EqualLists(v.Draining, w.Draining) && ordered.EqualLists(v.Lost, w.Lost)
 }
 
@@ -115,6 +121,9 @@ func (v VIP) Within(w VIP) bool {
 	left := len(without(v.Backends, w.Backends)) + len(without(without(v.Draining, w.Draining), w.Backends))
 	if left == 0 && len(v.Backends) > 0 {
 		v.Backends, v.Draining = w.Backends, w.Draining
+		if changed, _ := ordered.Differ(v.Ranks, w.Ranks, compareRanks); len(changed) == 0 && len(v.Ranks) > 0 {
+			v.Ranks = w.Ranks
+		}
 	}
 	return v.Equal(w)
 }

@@ -3,6 +3,7 @@ package ingress
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,7 +47,10 @@ func (p Port) String() string {
 	if p.Mode != 0 {
 		out += " " + p.Mode.String()
 	}
-	return out + leftOver(places(p.Draining), places(p.Lost))
+	if near := slices.Concat(p.Near(false), p.Near(true)); len(near) < len(p.Backends) {
+		out += " near { " + strings.Join(places(near), ", ") + " }"
+	}
+	return out + choice(p.Affinity, p.LeastConnections) + leftOver(places(p.Draining), places(p.Lost))
 }
 
 func places(list []Backend) []string {
@@ -55,6 +59,16 @@ func places(list []Backend) []string {
 		out[i] = netip.AddrPortFrom(b.Addr, b.Port).String()
 	}
 	return out
+}
+
+func choice(affinity, leastConnections bool) string {
+	switch {
+	case affinity:
+		return " affinity"
+	case leastConnections:
+		return " least-connections"
+	}
+	return ""
 }
 
 // leftOver formats the backends that may still have old connections.
@@ -72,7 +86,11 @@ func leftOver(draining, lost []string) (out string) {
 func (v VIPs) String() string {
 	var b strings.Builder
 	for _, vip := range v {
-		b.WriteString("daddr " + vip.Addr.String() + target(texts(vip.Backends)) + leftOver(texts(vip.Draining), texts(vip.Lost)) + "\n")
+		b.WriteString("daddr " + vip.Addr.String() + target(texts(vip.Backends)))
+		if serving := vip.Serving(); len(serving) < len(vip.Backends) {
+			b.WriteString(" serving { " + strings.Join(texts(serving), ", ") + " }")
+		}
+		b.WriteString(choice(vip.Affinity, vip.LeastConnections) + leftOver(texts(vip.Draining), texts(vip.Lost)) + "\n")
 	}
 	return b.String()
 }

@@ -17,7 +17,7 @@ type netService struct {
 }
 
 // ComputeVIPs returns the virtual addresses for each sandbox of the node set.Self: those of all services in VIP mode
-// on the sandbox's networks. Tasks on the same networks share one value.
+// on the sandbox's networks. Tasks on the same networks share one value, unless an address has an affinity.
 func ComputeVIPs(set swarmnet.AssignmentSet, view gossip.View) map[swarmnet.TaskID]VIPs {
 	return TaskVIPs(set, NetworkVIPs(set, view))
 }
@@ -57,9 +57,16 @@ func inOrder(v VIPs) VIPs {
 // TaskVIPs returns the virtual addresses for each task of the node set.Self, taken from its networks.
 func TaskVIPs(set swarmnet.AssignmentSet, byNetwork map[swarmnet.NetworkID]VIPs) map[swarmnet.TaskID]VIPs {
 	networks := map[swarmnet.TaskID][]swarmnet.NetworkID{}
+	sticky, clients := map[swarmnet.NetworkID]bool{}, map[swarmnet.TaskID][]swarmnet.PeerEndpoint{}
 	for _, ep := range set.Endpoints {
 		if _, mine := set.Tasks[ep.Task]; mine && ep.Node == set.Self && len(byNetwork[ep.Network]) > 0 {
 			networks[ep.Task] = append(networks[ep.Task], ep.Network)
+			if _, known := sticky[ep.Network]; !known {
+				sticky[ep.Network] = slices.ContainsFunc(byNetwork[ep.Network], func(v VIP) bool { return v.Affinity })
+			}
+			if sticky[ep.Network] {
+				clients[ep.Task] = append(clients[ep.Task], ep)
+			}
 		}
 	}
 	out, joined := map[swarmnet.TaskID]VIPs{}, map[string]VIPs{}
@@ -74,6 +81,9 @@ func TaskVIPs(set swarmnet.AssignmentSet, byNetwork map[swarmnet.NetworkID]VIPs)
 			joined[key] = join(nets, byNetwork)
 		}
 		out[task] = joined[key]
+	}
+	for task, eps := range clients {
+		out[task] = withClient(out[task], eps, byNetwork)
 	}
 	return out
 }
@@ -103,5 +113,8 @@ func vip(set swarmnet.AssignmentSet, view gossip.View, id swarmnet.ServiceID, v 
 		slices.SortFunc(out, netip.Addr.Compare)
 		return out
 	}
-	return VIP{Service: id, Addr: v.Addr, Backends: addrs(accepting), Draining: addrs(draining), Lost: addrs(gone)}
+	out := VIP{Service: id, Addr: v.Addr, Backends: addrs(accepting), Draining: addrs(draining), Lost: addrs(gone)}
+	out.Affinity, out.LeastConnections = choiceOf(set.Services[id].Spec)
+	out.Ranks = ranksOf(set, set.Services[id], accepting, func(a netip.Addr) bool { return a.Is6() == v.Addr.Is6() })
+	return out
 }

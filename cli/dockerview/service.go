@@ -64,7 +64,7 @@ func serviceSpec(s swarmnet.ServiceSpec) Object {
 	case swarmnet.GlobalJob:
 		mode["GlobalJob"] = true
 	}
-	if s.DrainDelay != 0 {
+	if s.DrainDelay != 0 || s.HasBalancing() {
 		s.Labels = dockerspec.ServiceLabels(s)
 	}
 	return Object{

@@ -28,6 +28,13 @@ func (c Choice) ForVIPs() string {
 	return c.String()
 }
 
+// LeastConnections reports whether the balancer can use least connections for published ports and for virtual
+// addresses.
+func (c Choice) LeastConnections() (ports, vips bool) {
+	ports = c.scheduler != "" && canCount()
+	return ports, ports && !c.portsOnly
+}
+
 // New returns the Balancer. See NewNFTables for the clocks.
 func (c Choice) New(clocks *nft.Clocks) Balancer {
 	switch {

@@ -50,6 +50,10 @@ type shape struct {
 
 func shapeOf(p ingress.Port) shape {
 	s := shape{proto: p.Protocol, one: p.HostIP.IsValid()}
+	if len(p.Ranks) > 0 {
+		s.v4, s.v6 = len(p.Near(false)), len(p.Near(true))
+		return s
+	}
 	for _, b := range p.Backends {
 		if b.Addr.Is6() {
 			s.v6++
@@ -60,14 +64,24 @@ func shapeOf(p ingress.Port) shape {
 	return s
 }
 
-// restrictPorts returns the ports that differ, and one port of each shape.
+// restrictPorts returns the ports that differ, and one port of each shape. Ports with affinity have chains of their
+// own, and no shape.
 func restrictPorts(a, b []ingress.Port) (ra, rb []ingress.Port) {
-	return restrict(a, b, ingress.Port.Key, shapeOf, ingress.Port.Equal)
+	a, stickyA := splitSticky(a)
+	b, stickyB := splitSticky(b)
+	ra, rb = restrict(a, b, ingress.Port.Key, shapeOf, ingress.Port.Equal)
+	return append(ra, changedSticky(stickyA, stickyB)...), append(rb, changedSticky(stickyB, stickyA)...)
 }
 
 // restrictVIPs does the same for virtual addresses.
 func restrictVIPs(a, b ingress.VIPs) (ra, rb ingress.VIPs) {
-	return restrict(a, b, func(v ingress.VIP) netip.Addr { return v.Addr }, func(v ingress.VIP) shape { return shape{one: v.Addr.Is6(), v4: len(v.Backends)} }, ingress.VIP.Equal)
+	shapeOf := func(v ingress.VIP) shape {
+		if v.Affinity { // this saves the search for the task
+			return shape{one: v.Addr.Is6(), v4: min(1, len(v.Backends))}
+		}
+		return shape{one: v.Addr.Is6(), v4: len(v.Serving())}
+	}
+	return restrict(a, b, func(v ingress.VIP) netip.Addr { return v.Addr }, shapeOf, ingress.VIP.Equal)
 }
 
 // restrict drops the items that are equal in both lists, but keeps one of each shape, because a table has one chain

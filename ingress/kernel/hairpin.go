@@ -58,9 +58,10 @@ func hairpinTable(uplink string, m ingress.Mesh, ports []ingress.Port, host []ne
 				direct.Elems[nft.KeyIface(overlay.BridgeName(d.VNI))+keyAddr(d.Addr)] = ""
 			}
 		}
-		any, one := newPortPicks(v6, false), newPortPicks(v6, true)
+		hashed := newSticky(v6)
+		any, one := newPortPicks(hashed, false), newPortPicks(hashed, true)
 		for _, p := range ports {
-			list, key := ofFamily(p.Backends, v6), keyProto(p.Protocol)+keyPort(p.Published)
+			list, key := p.Near(v6), keyProto(p.Protocol)+keyPort(p.Published)
 			switch {
 			case len(list) == 0 || p.HostIP.IsValid() && p.HostIP.Is6() != v6: // the host refuses the connection
 			case p.HostIP.IsValid():
@@ -76,7 +77,7 @@ func hairpinTable(uplink string, m ingress.Mesh, ports []ingress.Port, host []ne
 		pre.Rules = append(pre.Rules, one.first(nft.CTNew())...)
 		post.Rules = append(post.Rules, nft.R(nft.INet, nft.NFProto(v6), nft.CTDNAT(), nft.In(direct.Name, nft.FieldIIFName, nft.FieldDaddr(v6)), nft.Masquerade()))
 		t.Sets = slices.Concat(t.Sets, []nft.Set{own, direct, services, servicesAt}, any.sets(), one.sets())
-		chains = slices.Concat(chains, any.chains(), one.chains())
+		chains = slices.Concat(chains, any.chains(), one.chains(), hashed.addTo(&t))
 	}
 	t.Chains = append([]nft.Chain{pre, post}, chains...)
 	return t

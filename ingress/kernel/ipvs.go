@@ -21,17 +21,17 @@ import (
 type IPVS struct {
 	scheduler ipvs.Scheduler
 	nft       *NFTables
-	hide      map[string]*tableCache[portTableInput] // by namespace path
+	hide      map[string]*tableCache[besideIPVS] // by namespace path
 	marks     map[string]*tableCache[markTableInput]
 	ports     *serviceCache[portTableInput]
 	vips      *serviceCache[markTableInput]
 }
 
-// NewIPVS returns a balancer that uses one scheduler for all services. See NewNFTables for the clocks.
+// NewIPVS returns a balancer with a scheduler for all services that ask for none. See NewNFTables for the clocks.
 func NewIPVS(s ipvs.Scheduler, clocks *nft.Clocks) *IPVS {
 	return &IPVS{
 		scheduler: s, nft: NewNFTables(clocks),
-		hide: map[string]*tableCache[portTableInput]{}, marks: map[string]*tableCache[markTableInput]{},
+		hide: map[string]*tableCache[besideIPVS]{}, marks: map[string]*tableCache[markTableInput]{},
 		ports: newServiceCache(true, portTableInput.equal, func(b portTableInput) ipvs.Table { return portServices(b.addrs, b.ports, s) }),
 		vips:  newServiceCache(false, markTableInput.equal, func(m markTableInput) ipvs.Table { return vipServices(m, s) }),
 	}
@@ -43,35 +43,53 @@ func (b *IPVS) Name() string { return "ipvs " + string(b.scheduler) }
 // Told implements Balancer. The kernel sends no events for changes in IPVS.
 func (b *IPVS) Told() bool { return false }
 
-// Ports implements Balancer. nftables takes the connections of ports that share a target, before IPVS sees them. Their
-// services stay, for connections from the time before.
+// Ports implements Balancer. nftables takes the connections of some ports before IPVS sees them: see leftToNFTables.
+// Their services stay, for connections from the time before.
 func (b *IPVS) Ports(ctx context.Context, ns string, addrs []netip.Addr, ports []ingress.Port) (int, error) {
 	want := portTableInput{addrs, ports}
 	return ensureServices(ctx, b.ports, ns, oursInFabric(addrs), want, func() (int, error) {
 		// This table replaces the one of the nftables balancer.
-		return ensureIn(ctx, b.nft, withKept, b.hide, ns, want, restrictShared, func(w portTableInput) []nft.Table {
-			t := hideTable()
-			if shared := sharingTargets(w.ports); len(shared) > 0 {
-				picks := portTable(w.addrs, shared)
-				t.Sets, t.Chains = picks.Sets, append(t.Chains, picks.Chains...)
-			}
-			return []nft.Table{t}
-		})
+		return ensureIn(ctx, b.nft, withKept, b.hide, ns, besideIPVS{want, false}, restrictBeside, besideIPVS.tables)
 	})
 }
 
-// restrictShared returns the ports that share a target, unless both inputs are equal.
-func restrictShared(a, b portTableInput) (portTableInput, portTableInput) {
-	if a.equal(b) {
-		return portTableInput{}, portTableInput{}
+// besideIPVS is the input of the fabric's table if IPVS balances. If selected is set, the ports are only those that
+// IPVS leaves to nftables.
+type besideIPVS struct {
+	portTableInput
+	selected bool
+}
+
+func (w besideIPVS) tables() []nft.Table {
+	if !w.selected {
+		w.ports = leftToNFTables(w.ports)
 	}
-	a.ports, b.ports = sharingTargets(a.ports), sharingTargets(b.ports)
+	t := hideTable()
+	if len(w.ports) > 0 {
+		picks := portTable(w.addrs, w.ports)
+		t.Sets, t.Chains = picks.Sets, append(t.Chains, picks.Chains...)
+	}
+	return []nft.Table{t}
+}
+
+// restrictBeside is restrictPorts for the ports of nftables. If there are any, a port without backends stands for the
+// unchanged ones, because the table then has the rules that all ports share.
+func restrictBeside(a, b besideIPVS) (besideIPVS, besideIPVS) {
+	if a.equal(b.portTableInput) {
+		return besideIPVS{}, besideIPVS{}
+	}
+	was, is := leftToNFTables(a.ports), leftToNFTables(b.ports)
+	a.ports, b.ports = restrictPorts(was, is)
+	a.ports = append(a.ports, make([]ingress.Port, min(1, len(was)))...)
+	b.ports = append(b.ports, make([]ingress.Port, min(1, len(is)))...)
+	a.selected, b.selected = true, true
 	return a, b
 }
 
-// sharingTargets returns the ports that lead to the same port of a task as another one. IPVS identifies a reply only by
-// its addresses and ports, so it would mix up connections to them from one source port (kubernetes#107249).
-func sharingTargets(ports []ingress.Port) (out []ingress.Port) {
+// leftToNFTables returns the ports that IPVS must not balance. Those with affinity need the same hash on all nodes.
+// Others lead to the same port of a task as another one. IPVS identifies a reply only by its addresses and ports, so it
+// would mix up connections to them from one source port (kubernetes#107249).
+func leftToNFTables(ports []ingress.Port) (out []ingress.Port) {
 	type target struct {
 		proto swarmnet.Protocol
 		to    ingress.Backend
@@ -87,7 +105,7 @@ func sharingTargets(ports []ingress.Port) (out []ingress.Port) {
 		}
 	}
 	for i, p := range ports {
-		if shares[i] {
+		if shares[i] || isSticky(p) {
 			out = append(out, p)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -30,6 +31,18 @@ func dests(backends, draining, lost []netip.AddrPort, ends bool) map[netip.AddrP
 	return out
 }
 
+// newService returns a service with the node's scheduler, or with least connections.
+func newService(scheduler ipvs.Scheduler, leastConnections bool) ipvs.Service {
+	if leastConnections && canCount() {
+		scheduler = ipvs.LeastConnection
+	}
+	return ipvs.NewService(scheduler)
+}
+
+// canCount reports whether the kernel has the scheduler for least connections. If not, the node's own one stands in,
+// and the service's status names the node.
+var canCount = sync.OnceValue(func() bool { return ipvs.Probe(ipvs.LeastConnection) == nil })
+
 // portServices returns a service for each published port on each address of the fabric.
 func portServices(addrs []netip.Addr, ports []ingress.Port, scheduler ipvs.Scheduler) ipvs.Table {
 	out := ipvs.Table{}
@@ -41,8 +54,9 @@ func portServices(addrs []netip.Addr, ports []ingress.Port, scheduler ipvs.Sched
 				}
 				return out
 			}
-			s := ipvs.NewService(scheduler)
-			s.Dests = dests(of(p.Backends), of(p.Draining), of(p.Lost), p.Protocol != swarmnet.UDP)
+			s := newService(scheduler, p.LeastConnections)
+			old := append(of(p.Backends), of(p.Draining)...)
+			s.Dests = dests(of(p.Near(addr.Is6())), old, of(p.Lost), p.Protocol != swarmnet.UDP)
 			if len(s.Dests) > 0 {
 				out[ipvs.At(protoNumber(p.Protocol), netip.AddrPortFrom(addr, p.Published))] = s
 			}
@@ -88,9 +102,10 @@ func oursInSandbox(k ipvs.Key) bool { return k.Mark&markMask == markOurs }
 func vipServices(m markTableInput, scheduler ipvs.Scheduler) ipvs.Table {
 	out := ipvs.Table{}
 	for _, v := range m.vips {
+		serving, old := anyPort(v.Serving()), anyPort(slices.Concat(v.Backends, v.Draining))
 		for _, stream := range []uint32{0, markStream} {
-			s := ipvs.NewService(scheduler)
-			s.Dests = dests(anyPort(v.Backends), anyPort(v.Draining), anyPort(v.Lost), stream != 0)
+			s := newService(scheduler, v.LeastConnections)
+			s.Dests = dests(serving, old, anyPort(v.Lost), stream != 0)
 			if len(s.Dests) > 0 {
 				out[ipvs.Marked(m.marks[v.Addr]|stream, v.Addr.Is6())] = s
 			}
@@ -170,7 +185,7 @@ func markTable(m markTableInput) nft.Table {
 			key := keyAddr(v.Addr)
 			others.Elems[key] = keyNative(m.marks[v.Addr])
 			streams.Elems[key] = keyNative(m.marks[v.Addr] | markStream)
-			pinged.Elems[key] = keyAddr(v.Backends[0])
+			pinged.Elems[key] = keyAddr(v.Serving()[0])
 		}
 		to := nft.MarkMap(others.Name, nft.FieldDaddr(v6))
 		mark.Rules = append(mark.Rules, nft.R(nft.INet, nft.NFProto(v6), nft.CTNotDNAT(), to))

@@ -239,9 +239,10 @@ func portTable(addrs []netip.Addr, ports []ingress.Port) nft.Table {
 	for _, addr := range addrs {
 		v6 := addr.Is6()
 		services := nft.Set{Name: "services" + suffix(v6), Key: nft.Concat(nft.TypeProto, nft.TypePort), Verdict: true, Elems: map[string]string{}}
-		p := newPortPicks(v6, false)
+		hashed := newSticky(v6)
+		p := newPortPicks(hashed, false)
 		for _, port := range ports {
-			if list := ofFamily(port.Backends, v6); len(list) > 0 { // without backends, the host refuses connections, and the fabric has no socket for the port
+			if list := port.Near(v6); len(list) > 0 { // without backends, the host refuses connections, and the fabric has no socket for the port
 				services.Elems[keyProto(port.Protocol)+keyPort(port.Published)] = p.add(port, list)
 			}
 		}
@@ -250,7 +251,7 @@ func portTable(addrs []netip.Addr, ports []ingress.Port) nft.Table {
 			[]nft.Part{nft.Jump(services.Name, nft.FieldProto, nft.FieldPort)})...))
 		pre.Rules = append(pre.Rules, p.first(chosen...)...)
 		t.Sets = append(append(t.Sets, p.sets()...), services)
-		chains = append(chains, p.chains()...)
+		chains = slices.Concat(chains, p.chains(), hashed.addTo(&t))
 	}
 	t.Chains = append([]nft.Chain{pre}, chains...)
 	return t
@@ -282,8 +283,9 @@ func vipsTable(vips ingress.VIPs) nft.Table {
 			if v.Addr.Is6() != v6 || len(v.Backends) == 0 {
 				continue
 			}
-			services.Elems[keyAddr(v.Addr)] = p.of(len(v.Backends))
-			for i, b := range v.Backends {
+			serving := v.Serving()
+			services.Elems[keyAddr(v.Addr)] = p.of(len(serving))
+			for i, b := range serving {
 				backends.Elems[keyAddr(v.Addr)+keySlot(i)] = keyAddr(b)
 			}
 		}

@@ -51,6 +51,7 @@ func (p *picks) chains() []nft.Chain {
 type portPicks struct {
 	v6, at bool                    // at: the key has the host address, too
 	by     map[byte]*protocolPicks // by protocol number
+	sticky sticky
 }
 
 type protocolPicks struct {
@@ -60,8 +61,9 @@ type protocolPicks struct {
 
 var protocols = [...]swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP, swarmnet.SCTP}
 
-func newPortPicks(v6, at bool) portPicks {
-	out := portPicks{v6, at, map[byte]*protocolPicks{}}
+func newPortPicks(s sticky, at bool) portPicks {
+	v6 := s.v6
+	out := portPicks{v6, at, map[byte]*protocolPicks{}, s}
 	for _, proto := range protocols {
 		port := map[swarmnet.Protocol]nft.Type{swarmnet.TCP: nft.TypeTCPPort, swarmnet.UDP: nft.TypeUDPPort, swarmnet.SCTP: nft.TypeSCTPPort}[proto]
 		key, name, prefix := []nft.Type{port, nft.TypeNumber}, proto.String()+suffix(v6), proto.String()+"_"
@@ -87,6 +89,10 @@ func (p portPicks) add(port ingress.Port, list []ingress.Backend) string {
 	key := keyPort(port.Published)
 	if p.at {
 		key += keyAddr(port.HostIP)
+	}
+	if isSticky(port) { // the backend is for the rules of first
+		of.backends.Elems[key+keySlot(0)] = keyAddr(list[0].Addr) + dataPort(list[0].Port)
+		return p.sticky.add(port, list[0].Port)
 	}
 	for i, b := range list {
 		of.backends.Elems[key+keySlot(i)] = keyAddr(b.Addr) + dataPort(b.Port)

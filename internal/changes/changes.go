@@ -120,8 +120,8 @@ func (d difference) addDependents(set swarmnet.AssignmentSet, nodes map[swarmnet
 	}
 }
 
-// changedHealth returns the nodes with another state, liveness or reach. ok is false if nodes differ in more than that
-// and the managers' records about them.
+// changedHealth returns the nodes with another state, liveness, reach or labels. ok is false if nodes differ in more
+// than that and the managers' records about them, or if this node has other labels.
 func changedHealth(was, is *Step, delta wire.Delta) (nodes map[swarmnet.NodeID]bool, ok bool) {
 	nodes = map[swarmnet.NodeID]bool{}
 	for id, n := range delta.Set.Nodes {
@@ -129,7 +129,11 @@ func changedHealth(was, is *Step, delta wire.Delta) (nodes map[swarmnet.NodeID]b
 		if !had || !reflect.DeepEqual(location(old), location(n)) {
 			return nil, false
 		}
-		if old.Status.State != n.Status.State {
+		labelled := !maps.Equal(old.Spec.Labels, n.Spec.Labels) // they decide which tasks are near
+		if labelled && id == is.Set.Self {
+			return nil, false
+		}
+		if labelled || old.Status.State != n.Status.State {
 			nodes[id] = true
 		}
 	}

@@ -103,7 +103,9 @@ func usually[T any](w *world, list ...T) T { return list[w.IntN(2)*w.IntN(len(li
 func (w *world) change() {
 	id := nodeID(w.IntN(someNodes))
 	node := w.set.Nodes[id]
-	switch kind := w.IntN(24); kind {
+	switch kind := w.IntN(25); kind {
+	case 24:
+		node.Spec.Labels = usually(w, map[string]string{"zone": "a"}, map[string]string{"zone": "b"}, nil)
 	case 0:
 		w.changeService(w.IntN(someServices))
 	case 1, 2:
@@ -140,6 +142,8 @@ func (w *world) changeService(i int) {
 	s.Spec.EndpointMode = usually(w, swarmnet.EndpointVIP, swarmnet.EndpointDNSRR)
 	s.Spec.Networks[0].Aliases = usually(w, nil, []string{"cache"}, []string{"s0"})
 	s.Spec.AllowFrom = usually(w, nil, []string{"s1"})
+	s.Spec.Affinity, s.Spec.Balance = swarmnet.Affinity(w.IntN(2)), swarmnet.Balance(w.IntN(2))
+	s.Spec.Prefer = usually(w, []string{"local", "node.labels.zone"}, nil)
 	s.Removing = w.IntN(8) == 0
 	p := &s.Ports[0]
 	p.Published, p.Target = usually(w, p.Published, 8000), usually[uint16](w, 80, 81)

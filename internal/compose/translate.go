@@ -34,8 +34,12 @@ func (b *builder) translate(s *Service, ports []port) {
 	b.onNodeNetworks(s)
 	b.beyondDocker(&s.Spec.Task, s.node)
 	b.extension(&s.Spec, s.node.get("x-swarmnet"))
-	if _, ok := s.Spec.Task.Labels[swarmnet.LabelDrainDelay]; ok {
-		b.refuse(s.At("labels"), "label %s belongs under deploy.labels", swarmnet.LabelDrainDelay)
+	for _, label := range []string{
+		swarmnet.LabelDrainDelay, swarmnet.LabelAffinity, swarmnet.LabelPrefer, swarmnet.LabelBalance,
+	} {
+		if _, ok := s.Spec.Task.Labels[label]; ok {
+			b.refuse(s.At("labels"), "label %s belongs under deploy.labels", label)
+		}
 	}
 	for i, n := range s.node.get("volumes").all() {
 		b.accept(n.Place, spec.Task.Mounts[i].Sample().Validate())

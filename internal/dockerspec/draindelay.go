@@ -22,15 +22,18 @@ func (r *reader) drainDelay(s *swarmnet.ServiceSpec) {
 	s.Labels, s.DrainDelay = labels(s.Labels), max(delay, swarmnet.NoDrainDelay)
 }
 
-// ServiceLabels returns a service's labels as Docker's clients see them: with one for the drain delay.
+// ServiceLabels returns a service's labels as Docker's clients see them: with those for drain delay and balancing.
 func ServiceLabels(s swarmnet.ServiceSpec) map[string]string {
-	if s.DrainDelay == 0 {
+	if s.DrainDelay == 0 && !s.HasBalancing() {
 		return labels(s.Labels)
 	}
 	all := map[string]string{}
 	maps.Copy(all, s.Labels)
-	if all[swarmnet.LabelDrainDelay] = s.DrainDelay.String(); s.DrainDelay == swarmnet.NoDrainDelay {
+	addBalancing(all, s)
+	if s.DrainDelay == swarmnet.NoDrainDelay {
 		all[swarmnet.LabelDrainDelay] = "0s"
+	} else if s.DrainDelay != 0 {
+		all[swarmnet.LabelDrainDelay] = s.DrainDelay.String()
 	}
 	return all
 }

@@ -14,6 +14,7 @@ func (r *reader) service(d swarm.ServiceSpec) swarmnet.ServiceSpec {
 	s := swarmnet.DefaultServiceSpec()
 	s.Name, s.Labels = d.Name, labels(d.Labels)
 	r.drainDelay(&s)
+	r.balancing(&s)
 	r.mode(&s, d.Mode)
 	r.task(&s.Task, d.TaskTemplate)
 	if s.Mode.PerNode() {

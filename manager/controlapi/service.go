@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -71,9 +72,13 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 // byLabels applies the labels that swarmnet acts on. old is nil for a new service.
 func byLabels(spec swarmnet.ServiceSpec, old *swarmnet.ServiceSpec, level uint32) (swarmnet.ServiceSpec, error) {
 	was := *cmp.Or(old, &swarmnet.ServiceSpec{})
-	if text := spec.Labels[swarmnet.LabelDrainDelay]; text != "" && text != was.Labels[swarmnet.LabelDrainDelay] {
-		return spec, fmt.Errorf("label %s is for Docker's clients and stack files: use --drain-delay",
-			swarmnet.LabelDrainDelay)
+	for _, label := range []string{
+		swarmnet.LabelDrainDelay, swarmnet.LabelAffinity, swarmnet.LabelPrefer, swarmnet.LabelBalance,
+	} {
+		if text := spec.Labels[label]; text != "" && text != was.Labels[label] {
+			return spec, fmt.Errorf("label %s is for Docker's clients and stack files: use --%s",
+				label, strings.TrimPrefix(label, "swarmnet."))
+		}
 	}
 	return spec.WithDockerSocket(was, level)
 }

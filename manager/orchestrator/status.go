@@ -248,6 +248,9 @@ func (c *convergence) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (
 				answers = false
 			}
 		}
+		if why := c.Spec.CannotBalance(n.Description); why != "" {
+			report("the node does not balance as the service asks: "+why, true)
+		}
 		for _, d := range n.Degraded {
 			if c.publishes(n.ID, d) {
 				report(d.Why+": it is not published there", true)

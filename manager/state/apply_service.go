@@ -35,6 +35,9 @@ func (c CreateService) apply(x *tx) *Rejection {
 	if r := x.checkServiceSpec(v.ID, v.Spec); r != nil {
 		return r
 	}
+	if r := x.checkBalancing(swarmnet.ServiceSpec{}, v.Spec); r != nil {
+		return r
+	}
 	if other, ok := x.s.index[byServiceName].get(v.Spec.Name); ok {
 		return reject(AlreadyExists, "service %s exists already, with id %s: choose another name", v.Spec.Name, swarmnet.ShortID(other)).
 			about(swarmnet.Service{ID: swarmnet.ServiceID(other), Spec: v.Spec}).field("name")
@@ -145,6 +148,9 @@ func (c UpdateService) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "service %s was changed meanwhile: read it again and repeat the change", v.Spec.Name).because(wire.ReasonVersionChanged).about(v)
 	}
 	if r := x.checkServiceSpec(v.ID, c.Spec); r != nil {
+		return r
+	}
+	if r := x.checkBalancing(v.Spec, c.Spec); r != nil {
 		return r
 	}
 	switch {

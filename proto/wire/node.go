@@ -52,8 +52,8 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Features: words(n.Features), GossipPubKey: octets(n.GossipPubKey),
 		Balancer: text(n.Balancer), BalancerWhy: text(n.BalancerWhy), Routes: each(n.Routes, prefixTo),
 		FeatureLevel: n.FeatureLevel, Resources: resourcesTo(n.Resources), Controllers: words(n.Controllers),
-		Containerd: n.Containerd,
-		Wireguard:  text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey),
+		Containerd: n.Containerd, LeastForPorts: n.LeastForPorts, LeastForVips: n.LeastForVIPs,
+		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -75,8 +75,8 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		Routes:       each(m.GetRoutes(), func(p *pb.Prefix) netip.Prefix { return d.prefix("description.routes", p) }),
 		FeatureLevel: m.GetFeatureLevel(),
 		Resources:    resourcesFrom(m.GetResources()), Controllers: words(m.GetControllers()),
-		Containerd: m.GetContainerd(),
-		WireGuard:  m.GetWireguard(), WireGuardPubKey: octets(m.GetWireguardPubKey()),
+		Containerd: m.GetContainerd(), LeastForPorts: m.GetLeastForPorts(), LeastForVIPs: m.GetLeastForVips(),
+		WireGuard: m.GetWireguard(), WireGuardPubKey: octets(m.GetWireguardPubKey()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

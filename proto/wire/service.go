@@ -51,6 +51,7 @@ func ServiceSpecToProto(s swarmnet.ServiceSpec) *pb.ServiceSpec {
 		Update: updateConfigTo(s.Update), Rollback: updateConfigTo(s.Rollback), AllowFrom: slices.Clone(s.AllowFrom),
 		KeepAddresses: s.KeepAddresses, MaxConcurrent: s.MaxConcurrent, DrainDelay: durationTo(s.DrainDelay),
 		DockerForm: s.DockerForm,
+		Affinity:   pb.Affinity(s.Affinity), Prefer: slices.Clone(s.Prefer), Balance: pb.Balance(s.Balance),
 	}
 	m.Task.Restart.Delay = durationpb.New(s.Task.Restart.Delay)
 	return m
@@ -70,7 +71,9 @@ func (d *decoder) serviceSpec(m *pb.ServiceSpec) swarmnet.ServiceSpec {
 		Update:       d.updateConfig(m.GetUpdate()), Rollback: d.updateConfig(m.GetRollback()),
 		AllowFrom: append([]string(nil), m.GetAllowFrom()...), KeepAddresses: m.GetKeepAddresses(),
 		MaxConcurrent: m.GetMaxConcurrent(), DrainDelay: d.duration("drain_delay", m.GetDrainDelay()),
-		DockerForm: m.GetDockerForm(),
+		DockerForm: m.GetDockerForm(), Prefer: append([]string(nil), m.GetPrefer()...),
+		Affinity: swarmnet.Affinity(d.max("affinity", uint32(m.GetAffinity()), uint32(swarmnet.AffinityClientIP))),
+		Balance:  swarmnet.Balance(d.max("balance", uint32(m.GetBalance()), uint32(swarmnet.BalanceLeastConnections))),
 	}
 }
 

@@ -26,6 +26,8 @@ var highest = map[reflect.Type]uint8{
 	reflect.TypeFor[swarmnet.ServiceMode]():      uint8(swarmnet.GlobalJob),
 	reflect.TypeFor[swarmnet.SecretKind]():       uint8(swarmnet.KindLogin),
 	reflect.TypeFor[swarmnet.EndpointMode]():     uint8(swarmnet.EndpointDNSRR),
+	reflect.TypeFor[swarmnet.Affinity]():         uint8(swarmnet.AffinityClientIP),
+	reflect.TypeFor[swarmnet.Balance]():          uint8(swarmnet.BalanceLeastConnections),
 	reflect.TypeFor[swarmnet.Protocol]():         uint8(swarmnet.SCTP),
 	reflect.TypeFor[swarmnet.PublishMode]():      uint8(swarmnet.PublishHost),
 	reflect.TypeFor[swarmnet.UpdateOrder]():      uint8(swarmnet.StartFirst),

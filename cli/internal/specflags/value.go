@@ -3,6 +3,7 @@ package specflags
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -137,6 +138,17 @@ func drainDelay(text string) (time.Duration, error) {
 		return 0, errors.New("a time such as 20s or 0s, or auto, is wanted")
 	}
 	return max(delay, swarmnet.NoDrainDelay), nil
+}
+
+// prefer replaces a service's preferences.
+func prefer(field *[]string) value {
+	return converted(field, func(flag string, given []string) ([]string, error) {
+		list, err := swarmnet.ParsePrefer(strings.Join(given, ","))
+		if err != nil {
+			return nil, fmt.Errorf("--%s: %w", flag, err)
+		}
+		return list, nil
+	})
 }
 
 // grace is like duration, for a grace period: see parse.Grace.

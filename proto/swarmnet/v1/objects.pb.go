@@ -360,6 +360,104 @@ func (EndpointMode) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
+// Affinity determines whether a client's connections go to one task. The default is none.
+type Affinity int32
+
+const (
+	// Each connection is balanced anew.
+	Affinity_AFFINITY_UNSPECIFIED Affinity = 0
+	// A hash of the client's address selects the task, on every node the same.
+	Affinity_AFFINITY_CLIENT_IP Affinity = 1
+)
+
+// Enum value maps for Affinity.
+var (
+	Affinity_name = map[int32]string{
+		0: "AFFINITY_UNSPECIFIED",
+		1: "AFFINITY_CLIENT_IP",
+	}
+	Affinity_value = map[string]int32{
+		"AFFINITY_UNSPECIFIED": 0,
+		"AFFINITY_CLIENT_IP":   1,
+	}
+)
+
+func (x Affinity) Enum() *Affinity {
+	p := new(Affinity)
+	*p = x
+	return p
+}
+
+func (x Affinity) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Affinity) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[6].Descriptor()
+}
+
+func (Affinity) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[6]
+}
+
+func (x Affinity) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Affinity.Descriptor instead.
+func (Affinity) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{6}
+}
+
+// Balance determines the task of a new connection, if there is no affinity. The default is each node's own method.
+type Balance int32
+
+const (
+	// At random, or by the node's IPVS scheduler.
+	Balance_BALANCE_UNSPECIFIED Balance = 0
+	// The task to which a balancer has the fewest connections. It needs IPVS on every node.
+	Balance_BALANCE_LEAST_CONNECTIONS Balance = 1
+)
+
+// Enum value maps for Balance.
+var (
+	Balance_name = map[int32]string{
+		0: "BALANCE_UNSPECIFIED",
+		1: "BALANCE_LEAST_CONNECTIONS",
+	}
+	Balance_value = map[string]int32{
+		"BALANCE_UNSPECIFIED":       0,
+		"BALANCE_LEAST_CONNECTIONS": 1,
+	}
+)
+
+func (x Balance) Enum() *Balance {
+	p := new(Balance)
+	*p = x
+	return p
+}
+
+func (x Balance) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Balance) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_objects_proto_enumTypes[7].Descriptor()
+}
+
+func (Balance) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_objects_proto_enumTypes[7]
+}
+
+func (x Balance) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Balance.Descriptor instead.
+func (Balance) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
+}
+
 // Protocol is the transport protocol of a published port. The default is TCP.
 type Protocol int32
 
@@ -398,11 +496,11 @@ func (x Protocol) String() string {
 }
 
 func (Protocol) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[6].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[8].Descriptor()
 }
 
 func (Protocol) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[6]
+	return &file_swarmnet_v1_objects_proto_enumTypes[8]
 }
 
 func (x Protocol) Number() protoreflect.EnumNumber {
@@ -411,7 +509,7 @@ func (x Protocol) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Protocol.Descriptor instead.
 func (Protocol) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 // PublishMode determines the nodes on which a port is published. The default is ingress.
@@ -450,11 +548,11 @@ func (x PublishMode) String() string {
 }
 
 func (PublishMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[7].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[9].Descriptor()
 }
 
 func (PublishMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[7]
+	return &file_swarmnet_v1_objects_proto_enumTypes[9]
 }
 
 func (x PublishMode) Number() protoreflect.EnumNumber {
@@ -463,7 +561,7 @@ func (x PublishMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PublishMode.Descriptor instead.
 func (PublishMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 // UpdateOrder determines the order in which an update replaces a task. The default is stop-first.
@@ -502,11 +600,11 @@ func (x UpdateOrder) String() string {
 }
 
 func (UpdateOrder) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[8].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[10].Descriptor()
 }
 
 func (UpdateOrder) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[8]
+	return &file_swarmnet_v1_objects_proto_enumTypes[10]
 }
 
 func (x UpdateOrder) Number() protoreflect.EnumNumber {
@@ -515,7 +613,7 @@ func (x UpdateOrder) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpdateOrder.Descriptor instead.
 func (UpdateOrder) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 // FailureAction is the reaction of an update to too many failed tasks. The default is pause.
@@ -558,11 +656,11 @@ func (x FailureAction) String() string {
 }
 
 func (FailureAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[9].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[11].Descriptor()
 }
 
 func (FailureAction) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[9]
+	return &file_swarmnet_v1_objects_proto_enumTypes[11]
 }
 
 func (x FailureAction) Number() protoreflect.EnumNumber {
@@ -571,7 +669,7 @@ func (x FailureAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FailureAction.Descriptor instead.
 func (FailureAction) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 // UpdateState is the phase of an update.
@@ -630,11 +728,11 @@ func (x UpdateState) String() string {
 }
 
 func (UpdateState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[10].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[12].Descriptor()
 }
 
 func (UpdateState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[10]
+	return &file_swarmnet_v1_objects_proto_enumTypes[12]
 }
 
 func (x UpdateState) Number() protoreflect.EnumNumber {
@@ -643,7 +741,7 @@ func (x UpdateState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpdateState.Descriptor instead.
 func (UpdateState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 // TaskState is the observed state of a task. The state of a service's task only moves to higher values.
@@ -718,11 +816,11 @@ func (x TaskState) String() string {
 }
 
 func (TaskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[11].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[13].Descriptor()
 }
 
 func (TaskState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[11]
+	return &file_swarmnet_v1_objects_proto_enumTypes[13]
 }
 
 func (x TaskState) Number() protoreflect.EnumNumber {
@@ -731,7 +829,7 @@ func (x TaskState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskState.Descriptor instead.
 func (TaskState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 // DesiredState is the state that the managers request for a task.
@@ -782,11 +880,11 @@ func (x DesiredState) String() string {
 }
 
 func (DesiredState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[12].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
 }
 
 func (DesiredState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[12]
+	return &file_swarmnet_v1_objects_proto_enumTypes[14]
 }
 
 func (x DesiredState) Number() protoreflect.EnumNumber {
@@ -795,7 +893,7 @@ func (x DesiredState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DesiredState.Descriptor instead.
 func (DesiredState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 // RestartCondition determines whether an ended process is restarted. The default is any.
@@ -838,11 +936,11 @@ func (x RestartCondition) String() string {
 }
 
 func (RestartCondition) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[13].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[15].Descriptor()
 }
 
 func (RestartCondition) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[13]
+	return &file_swarmnet_v1_objects_proto_enumTypes[15]
 }
 
 func (x RestartCondition) Number() protoreflect.EnumNumber {
@@ -851,7 +949,7 @@ func (x RestartCondition) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RestartCondition.Descriptor instead.
 func (RestartCondition) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 // HealthState is the result of the health checks of a running process.
@@ -895,11 +993,11 @@ func (x HealthState) String() string {
 }
 
 func (HealthState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[14].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
 }
 
 func (HealthState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[14]
+	return &file_swarmnet_v1_objects_proto_enumTypes[16]
 }
 
 func (x HealthState) Number() protoreflect.EnumNumber {
@@ -908,7 +1006,7 @@ func (x HealthState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthState.Descriptor instead.
 func (HealthState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 // PullPolicy says when a node asks a registry for an image.
@@ -952,11 +1050,11 @@ func (x PullPolicy) String() string {
 }
 
 func (PullPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[15].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[17].Descriptor()
 }
 
 func (PullPolicy) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[15]
+	return &file_swarmnet_v1_objects_proto_enumTypes[17]
 }
 
 func (x PullPolicy) Number() protoreflect.EnumNumber {
@@ -965,7 +1063,7 @@ func (x PullPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PullPolicy.Descriptor instead.
 func (PullPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 // Kind of content that the managers keep for tasks. Each kind has names of its own.
@@ -1009,11 +1107,11 @@ func (x SecretKind) String() string {
 }
 
 func (SecretKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[16].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[18].Descriptor()
 }
 
 func (SecretKind) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[16]
+	return &file_swarmnet_v1_objects_proto_enumTypes[18]
 }
 
 func (x SecretKind) Number() protoreflect.EnumNumber {
@@ -1022,7 +1120,7 @@ func (x SecretKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SecretKind.Descriptor instead.
 func (SecretKind) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
 }
 
 // NodeLossAction determines what happens to a task whose node is down.
@@ -1066,11 +1164,11 @@ func (x NodeLossAction) String() string {
 }
 
 func (NodeLossAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[17].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[19].Descriptor()
 }
 
 func (NodeLossAction) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[17]
+	return &file_swarmnet_v1_objects_proto_enumTypes[19]
 }
 
 func (x NodeLossAction) Number() protoreflect.EnumNumber {
@@ -1079,7 +1177,7 @@ func (x NodeLossAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeLossAction.Descriptor instead.
 func (NodeLossAction) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 // MountType is the kind of a mount.
@@ -1123,11 +1221,11 @@ func (x MountType) String() string {
 }
 
 func (MountType) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[18].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[20].Descriptor()
 }
 
 func (MountType) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[18]
+	return &file_swarmnet_v1_objects_proto_enumTypes[20]
 }
 
 func (x MountType) Number() protoreflect.EnumNumber {
@@ -1136,7 +1234,7 @@ func (x MountType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MountType.Descriptor instead.
 func (MountType) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{20}
 }
 
 // NetworkMode determines the network stack of a sandbox. The default is networks.
@@ -1183,11 +1281,11 @@ func (x NetworkMode) String() string {
 }
 
 func (NetworkMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[19].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[21].Descriptor()
 }
 
 func (NetworkMode) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[19]
+	return &file_swarmnet_v1_objects_proto_enumTypes[21]
 }
 
 func (x NetworkMode) Number() protoreflect.EnumNumber {
@@ -1196,7 +1294,7 @@ func (x NetworkMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NetworkMode.Descriptor instead.
 func (NetworkMode) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{21}
 }
 
 // SandboxState is the state of a sandbox.
@@ -1243,11 +1341,11 @@ func (x SandboxState) String() string {
 }
 
 func (SandboxState) Descriptor() protoreflect.EnumDescriptor {
-	return file_swarmnet_v1_objects_proto_enumTypes[20].Descriptor()
+	return file_swarmnet_v1_objects_proto_enumTypes[22].Descriptor()
 }
 
 func (SandboxState) Type() protoreflect.EnumType {
-	return &file_swarmnet_v1_objects_proto_enumTypes[20]
+	return &file_swarmnet_v1_objects_proto_enumTypes[22]
 }
 
 func (x SandboxState) Number() protoreflect.EnumNumber {
@@ -1256,7 +1354,7 @@ func (x SandboxState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SandboxState.Descriptor instead.
 func (SandboxState) EnumDescriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{22}
 }
 
 // Prefix is an IP subnet, or an address with the prefix length of its subnet.
@@ -1503,8 +1601,12 @@ type NodeDescription struct {
 	Wireguard string `protobuf:"bytes,19,opt,name=wireguard,proto3" json:"wireguard,omitempty"`
 	// Public key of WireGuard. A node without one gets neither encrypted networks nor their tasks.
 	WireguardPubKey []byte `protobuf:"bytes,20,opt,name=wireguard_pub_key,json=wireguardPubKey,proto3" json:"wireguard_pub_key,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The node can balance published ports by least connections.
+	LeastForPorts bool `protobuf:"varint,21,opt,name=least_for_ports,json=leastForPorts,proto3" json:"least_for_ports,omitempty"`
+	// The node can balance virtual addresses by least connections.
+	LeastForVips  bool `protobuf:"varint,22,opt,name=least_for_vips,json=leastForVips,proto3" json:"least_for_vips,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeDescription) Reset() {
@@ -1675,6 +1777,20 @@ func (x *NodeDescription) GetWireguardPubKey() []byte {
 		return x.WireguardPubKey
 	}
 	return nil
+}
+
+func (x *NodeDescription) GetLeastForPorts() bool {
+	if x != nil {
+		return x.LeastForPorts
+	}
+	return false
+}
+
+func (x *NodeDescription) GetLeastForVips() bool {
+	if x != nil {
+		return x.LeastForVips
+	}
+	return false
 }
 
 // NodeStatus is the liveness of a node.
@@ -3002,7 +3118,14 @@ type ServiceSpec struct {
 	DrainDelay *durationpb.Duration `protobuf:"bytes,14,opt,name=drain_delay,json=drainDelay,proto3" json:"drain_delay,omitempty"`
 	// How a client of Docker's API has written this spec, where the other fields do not tell. It has no effect on the
 	// service. Other programs should leave it as it is.
-	DockerForm    string `protobuf:"bytes,15,opt,name=docker_form,json=dockerForm,proto3" json:"docker_form,omitempty"`
+	DockerForm string `protobuf:"bytes,15,opt,name=docker_form,json=dockerForm,proto3" json:"docker_form,omitempty"`
+	// Whether a client's connections go to one task. A change replaces no task and ends no connection.
+	Affinity Affinity `protobuf:"varint,16,opt,name=affinity,proto3,enum=swarmnet.v1.Affinity" json:"affinity,omitempty"`
+	// Tasks that get new connections before others, nearest first: at most 8 of "local" and "node.labels.KEY". The second
+	// form means the tasks on nodes with the same value as the client's node.
+	Prefer []string `protobuf:"bytes,17,rep,name=prefer,proto3" json:"prefer,omitempty"`
+	// Choice among the nearest tasks. It cannot be combined with an affinity.
+	Balance       Balance `protobuf:"varint,18,opt,name=balance,proto3,enum=swarmnet.v1.Balance" json:"balance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3140,6 +3263,27 @@ func (x *ServiceSpec) GetDockerForm() string {
 		return x.DockerForm
 	}
 	return ""
+}
+
+func (x *ServiceSpec) GetAffinity() Affinity {
+	if x != nil {
+		return x.Affinity
+	}
+	return Affinity_AFFINITY_UNSPECIFIED
+}
+
+func (x *ServiceSpec) GetPrefer() []string {
+	if x != nil {
+		return x.Prefer
+	}
+	return nil
+}
+
+func (x *ServiceSpec) GetBalance() Balance {
+	if x != nil {
+		return x.Balance
+	}
+	return Balance_BALANCE_UNSPECIFIED
 }
 
 // VIP is the virtual address of a service on a network.
@@ -7948,7 +8092,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd1\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x06\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -7973,7 +8117,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"containerd\x18\x12 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\n" +
 	"containerd\x12&\n" +
 	"\twireguard\x18\x13 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\twireguard\x124\n" +
-	"\x11wireguard_pub_key\x18\x14 \x01(\fB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x0fwireguardPubKey\"\x95\x02\n" +
+	"\x11wireguard_pub_key\x18\x14 \x01(\fB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x0fwireguardPubKey\x120\n" +
+	"\x0fleast_for_ports\x18\x15 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\rleastForPorts\x12.\n" +
+	"\x0eleast_for_vips\x18\x16 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\fleastForVips\"\x95\x02\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -8096,7 +8242,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05order\x18\x03 \x01(\x0e2\x18.swarmnet.v1.UpdateOrderR\x05order\x12A\n" +
 	"\x0efailure_action\x18\x04 \x01(\x0e2\x1a.swarmnet.v1.FailureActionR\rfailureAction\x123\n" +
 	"\amonitor\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amonitor\x12*\n" +
-	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\x8e\x06\n" +
+	"\x11max_failure_ratio\x18\x06 \x01(\x01R\x0fmaxFailureRatio\"\x9b\a\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.ServiceSpec.LabelsEntryR\x06labels\x12,\n" +
@@ -8116,7 +8262,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vdrain_delay\x18\x0e \x01(\v2\x19.google.protobuf.DurationB\x04\x90\xb5\x18\x04R\n" +
 	"drainDelay\x12)\n" +
 	"\vdocker_form\x18\x0f \x01(\tB\b\x90\xb5\x18\x04ص\x18\x01R\n" +
-	"dockerForm\x1a9\n" +
+	"dockerForm\x127\n" +
+	"\baffinity\x18\x10 \x01(\x0e2\x15.swarmnet.v1.AffinityB\x04\x90\xb5\x18\x04R\baffinity\x12\x1c\n" +
+	"\x06prefer\x18\x11 \x03(\tB\x04\x90\xb5\x18\x04R\x06prefer\x124\n" +
+	"\abalance\x18\x12 \x01(\x0e2\x14.swarmnet.v1.BalanceB\x04\x90\xb5\x18\x04R\abalance\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
@@ -8576,7 +8725,13 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fEndpointMode\x12\x1d\n" +
 	"\x19ENDPOINT_MODE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11ENDPOINT_MODE_VIP\x10\x01\x12\x17\n" +
-	"\x13ENDPOINT_MODE_DNSRR\x10\x02*[\n" +
+	"\x13ENDPOINT_MODE_DNSRR\x10\x02*<\n" +
+	"\bAffinity\x12\x18\n" +
+	"\x14AFFINITY_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12AFFINITY_CLIENT_IP\x10\x01*A\n" +
+	"\aBalance\x12\x17\n" +
+	"\x13BALANCE_UNSPECIFIED\x10\x00\x12\x1d\n" +
+	"\x19BALANCE_LEAST_CONNECTIONS\x10\x01*[\n" +
 	"\bProtocol\x12\x18\n" +
 	"\x14PROTOCOL_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPROTOCOL_TCP\x10\x01\x12\x10\n" +
@@ -8682,7 +8837,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_objects_proto_rawDescData
 }
 
-var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 21)
+var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
 var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
@@ -8691,283 +8846,287 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Stopping)(0),                 // 3: swarmnet.v1.Stopping
 	(ServiceMode)(0),              // 4: swarmnet.v1.ServiceMode
 	(EndpointMode)(0),             // 5: swarmnet.v1.EndpointMode
-	(Protocol)(0),                 // 6: swarmnet.v1.Protocol
-	(PublishMode)(0),              // 7: swarmnet.v1.PublishMode
-	(UpdateOrder)(0),              // 8: swarmnet.v1.UpdateOrder
-	(FailureAction)(0),            // 9: swarmnet.v1.FailureAction
-	(UpdateState)(0),              // 10: swarmnet.v1.UpdateState
-	(TaskState)(0),                // 11: swarmnet.v1.TaskState
-	(DesiredState)(0),             // 12: swarmnet.v1.DesiredState
-	(RestartCondition)(0),         // 13: swarmnet.v1.RestartCondition
-	(HealthState)(0),              // 14: swarmnet.v1.HealthState
-	(PullPolicy)(0),               // 15: swarmnet.v1.PullPolicy
-	(SecretKind)(0),               // 16: swarmnet.v1.SecretKind
-	(NodeLossAction)(0),           // 17: swarmnet.v1.NodeLossAction
-	(MountType)(0),                // 18: swarmnet.v1.MountType
-	(NetworkMode)(0),              // 19: swarmnet.v1.NetworkMode
-	(SandboxState)(0),             // 20: swarmnet.v1.SandboxState
-	(*Prefix)(nil),                // 21: swarmnet.v1.Prefix
-	(*Meta)(nil),                  // 22: swarmnet.v1.Meta
-	(*NodeSpec)(nil),              // 23: swarmnet.v1.NodeSpec
-	(*NodeDescription)(nil),       // 24: swarmnet.v1.NodeDescription
-	(*NodeStatus)(nil),            // 25: swarmnet.v1.NodeStatus
-	(*Node)(nil),                  // 26: swarmnet.v1.Node
-	(*PartFailure)(nil),           // 27: swarmnet.v1.PartFailure
-	(*DegradedPort)(nil),          // 28: swarmnet.v1.DegradedPort
-	(*IPAMConfig)(nil),            // 29: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 30: swarmnet.v1.NetworkSpec
-	(*Subnet)(nil),                // 31: swarmnet.v1.Subnet
-	(*Network)(nil),               // 32: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 33: swarmnet.v1.Endpoint
-	(*PeerEndpoint)(nil),          // 34: swarmnet.v1.PeerEndpoint
-	(*PortSpec)(nil),              // 35: swarmnet.v1.PortSpec
-	(*NetworkAttachment)(nil),     // 36: swarmnet.v1.NetworkAttachment
-	(*UpdateConfig)(nil),          // 37: swarmnet.v1.UpdateConfig
-	(*ServiceSpec)(nil),           // 38: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 39: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 40: swarmnet.v1.UpdateStatus
-	(*Service)(nil),               // 41: swarmnet.v1.Service
-	(*ServiceStatus)(nil),         // 42: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 43: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 44: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 45: swarmnet.v1.HealthCheck
-	(*DNSConfig)(nil),             // 46: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 47: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 48: swarmnet.v1.Placement
-	(*Container)(nil),             // 49: swarmnet.v1.Container
-	(*Device)(nil),                // 50: swarmnet.v1.Device
-	(*LogLimits)(nil),             // 51: swarmnet.v1.LogLimits
-	(*ImageCheck)(nil),            // 52: swarmnet.v1.ImageCheck
-	(*SecretRef)(nil),             // 53: swarmnet.v1.SecretRef
-	(*TaskSpec)(nil),              // 54: swarmnet.v1.TaskSpec
-	(*NodeLossPolicy)(nil),        // 55: swarmnet.v1.NodeLossPolicy
-	(*Resources)(nil),             // 56: swarmnet.v1.Resources
-	(*Limits)(nil),                // 57: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 58: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 59: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 60: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 61: swarmnet.v1.Mount
-	(*VolumeOptions)(nil),         // 62: swarmnet.v1.VolumeOptions
-	(*TmpfsOptions)(nil),          // 63: swarmnet.v1.TmpfsOptions
-	(*TaskStatus)(nil),            // 64: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 65: swarmnet.v1.Task
-	(*Slot)(nil),                  // 66: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 67: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 68: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 69: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 70: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 71: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 72: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 73: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 74: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 75: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 76: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 77: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 78: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 79: swarmnet.v1.ClusterView
-	(*FloatingSpec)(nil),          // 80: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),       // 81: swarmnet.v1.FloatingAddress
-	(*FloatingMove)(nil),          // 82: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 83: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 84: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 85: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 86: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 87: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 88: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 89: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 90: swarmnet.v1.Encryption
-	nil,                           // 91: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 92: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 93: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 94: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 95: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 96: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 97: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 98: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 99: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 100: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 101: swarmnet.v1.FloatingSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 102: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 103: google.protobuf.Duration
+	(Affinity)(0),                 // 6: swarmnet.v1.Affinity
+	(Balance)(0),                  // 7: swarmnet.v1.Balance
+	(Protocol)(0),                 // 8: swarmnet.v1.Protocol
+	(PublishMode)(0),              // 9: swarmnet.v1.PublishMode
+	(UpdateOrder)(0),              // 10: swarmnet.v1.UpdateOrder
+	(FailureAction)(0),            // 11: swarmnet.v1.FailureAction
+	(UpdateState)(0),              // 12: swarmnet.v1.UpdateState
+	(TaskState)(0),                // 13: swarmnet.v1.TaskState
+	(DesiredState)(0),             // 14: swarmnet.v1.DesiredState
+	(RestartCondition)(0),         // 15: swarmnet.v1.RestartCondition
+	(HealthState)(0),              // 16: swarmnet.v1.HealthState
+	(PullPolicy)(0),               // 17: swarmnet.v1.PullPolicy
+	(SecretKind)(0),               // 18: swarmnet.v1.SecretKind
+	(NodeLossAction)(0),           // 19: swarmnet.v1.NodeLossAction
+	(MountType)(0),                // 20: swarmnet.v1.MountType
+	(NetworkMode)(0),              // 21: swarmnet.v1.NetworkMode
+	(SandboxState)(0),             // 22: swarmnet.v1.SandboxState
+	(*Prefix)(nil),                // 23: swarmnet.v1.Prefix
+	(*Meta)(nil),                  // 24: swarmnet.v1.Meta
+	(*NodeSpec)(nil),              // 25: swarmnet.v1.NodeSpec
+	(*NodeDescription)(nil),       // 26: swarmnet.v1.NodeDescription
+	(*NodeStatus)(nil),            // 27: swarmnet.v1.NodeStatus
+	(*Node)(nil),                  // 28: swarmnet.v1.Node
+	(*PartFailure)(nil),           // 29: swarmnet.v1.PartFailure
+	(*DegradedPort)(nil),          // 30: swarmnet.v1.DegradedPort
+	(*IPAMConfig)(nil),            // 31: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 32: swarmnet.v1.NetworkSpec
+	(*Subnet)(nil),                // 33: swarmnet.v1.Subnet
+	(*Network)(nil),               // 34: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 35: swarmnet.v1.Endpoint
+	(*PeerEndpoint)(nil),          // 36: swarmnet.v1.PeerEndpoint
+	(*PortSpec)(nil),              // 37: swarmnet.v1.PortSpec
+	(*NetworkAttachment)(nil),     // 38: swarmnet.v1.NetworkAttachment
+	(*UpdateConfig)(nil),          // 39: swarmnet.v1.UpdateConfig
+	(*ServiceSpec)(nil),           // 40: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 41: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 42: swarmnet.v1.UpdateStatus
+	(*Service)(nil),               // 43: swarmnet.v1.Service
+	(*ServiceStatus)(nil),         // 44: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 45: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 46: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 47: swarmnet.v1.HealthCheck
+	(*DNSConfig)(nil),             // 48: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 49: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 50: swarmnet.v1.Placement
+	(*Container)(nil),             // 51: swarmnet.v1.Container
+	(*Device)(nil),                // 52: swarmnet.v1.Device
+	(*LogLimits)(nil),             // 53: swarmnet.v1.LogLimits
+	(*ImageCheck)(nil),            // 54: swarmnet.v1.ImageCheck
+	(*SecretRef)(nil),             // 55: swarmnet.v1.SecretRef
+	(*TaskSpec)(nil),              // 56: swarmnet.v1.TaskSpec
+	(*NodeLossPolicy)(nil),        // 57: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 58: swarmnet.v1.Resources
+	(*Limits)(nil),                // 59: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 60: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 61: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 62: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 63: swarmnet.v1.Mount
+	(*VolumeOptions)(nil),         // 64: swarmnet.v1.VolumeOptions
+	(*TmpfsOptions)(nil),          // 65: swarmnet.v1.TmpfsOptions
+	(*TaskStatus)(nil),            // 66: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 67: swarmnet.v1.Task
+	(*Slot)(nil),                  // 68: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 69: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 70: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 71: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 72: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 73: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 74: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 75: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 76: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 77: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 78: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 79: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 80: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 81: swarmnet.v1.ClusterView
+	(*FloatingSpec)(nil),          // 82: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 83: swarmnet.v1.FloatingAddress
+	(*FloatingMove)(nil),          // 84: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 85: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 86: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 87: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 88: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 89: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 90: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 91: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 92: swarmnet.v1.Encryption
+	nil,                           // 93: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 94: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 95: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 96: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 97: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 98: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 99: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 100: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 101: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 102: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 103: swarmnet.v1.FloatingSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 104: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 105: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	102, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	102, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	91,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	104, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	104, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	93,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
-	21,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	56,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
+	58,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	102, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	102, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	104, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	104, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
-	22,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
-	23,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
-	24,  // 13: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
-	25,  // 14: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
+	24,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
+	25,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
+	26,  // 13: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
+	27,  // 14: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
 	0,   // 15: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
-	21,  // 16: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	28,  // 17: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	27,  // 18: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	6,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	21,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	21,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	92,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	93,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	94,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	29,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	21,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	21,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	95,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	22,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	30,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	31,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	22,  // 32: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	21,  // 33: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	46,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	33,  // 35: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	12,  // 36: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	11,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	6,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	7,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	103, // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	8,   // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	9,   // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	103, // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	96,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	23,  // 16: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
+	30,  // 17: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	29,  // 18: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	8,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
+	23,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	23,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	94,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	95,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	96,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	31,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	23,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	23,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	97,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	24,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	32,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	33,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	24,  // 32: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	23,  // 33: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	48,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	35,  // 35: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	14,  // 36: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	13,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	8,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	9,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	105, // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	10,  // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	11,  // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	105, // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	98,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 45: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	54,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	36,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	56,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	38,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	5,   // 48: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	35,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	37,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	37,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	103, // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
-	10,  // 53: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	102, // 54: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	102, // 55: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	22,  // 56: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	38,  // 57: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	38,  // 58: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	39,  // 59: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	35,  // 60: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	40,  // 61: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	42,  // 62: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	43,  // 63: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	11,  // 64: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	13,  // 65: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	103, // 66: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	103, // 67: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	103, // 68: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	103, // 69: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	103, // 70: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	103, // 71: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	15,  // 72: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	50,  // 73: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	51,  // 74: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	52,  // 75: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	103, // 76: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	103, // 77: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	103, // 78: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	103, // 79: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	16,  // 80: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	97,  // 81: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	46,  // 82: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	47,  // 83: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	44,  // 84: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	48,  // 85: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	45,  // 86: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	103, // 87: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	58,  // 88: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	59,  // 89: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	98,  // 90: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	60,  // 91: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	61,  // 92: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	49,  // 93: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	55,  // 94: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	53,  // 95: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	17,  // 96: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	103, // 97: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	57,  // 98: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	56,  // 99: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	18,  // 100: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	63,  // 101: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	62,  // 102: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	99,  // 103: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	11,  // 104: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	102, // 105: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	14,  // 106: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	22,  // 107: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	54,  // 108: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	36,  // 109: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	35,  // 110: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	12,  // 111: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	64,  // 112: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	102, // 113: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	102, // 114: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	36,  // 115: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	100, // 116: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	22,  // 117: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	67,  // 118: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	21,  // 119: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	21,  // 120: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	68,  // 121: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	103, // 122: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	103, // 123: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	103, // 124: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	103, // 125: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	90,  // 126: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 127: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 128: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	102, // 129: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	102, // 130: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	74,  // 131: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	22,  // 132: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	69,  // 133: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	70,  // 134: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	72,  // 135: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	102, // 136: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	71,  // 137: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	73,  // 138: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	76,  // 139: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	102, // 140: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	77,  // 141: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	72,  // 142: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	103, // 143: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	32,  // 144: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	90,  // 145: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	21,  // 146: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	81,  // 147: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	101, // 148: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	22,  // 149: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	80,  // 150: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	82,  // 151: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	83,  // 152: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	102, // 153: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	54,  // 154: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	19,  // 155: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	36,  // 156: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	35,  // 157: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 158: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	84,  // 159: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	33,  // 160: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	35,  // 161: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	20,  // 162: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	64,  // 163: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	102, // 164: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	102, // 165: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	86,  // 166: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	87,  // 167: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	35,  // 168: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	89,  // 169: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	27,  // 170: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	103, // 171: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	172, // [172:172] is the sub-list for method output_type
-	172, // [172:172] is the sub-list for method input_type
-	172, // [172:172] is the sub-list for extension type_name
-	172, // [172:172] is the sub-list for extension extendee
-	0,   // [0:172] is the sub-list for field type_name
+	37,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	39,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	39,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	105, // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	6,   // 53: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
+	7,   // 54: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
+	12,  // 55: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	104, // 56: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	104, // 57: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	24,  // 58: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	40,  // 59: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	40,  // 60: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	41,  // 61: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	37,  // 62: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	42,  // 63: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	44,  // 64: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	45,  // 65: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 66: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	15,  // 67: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	105, // 68: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	105, // 69: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	105, // 70: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	105, // 71: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	105, // 72: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	105, // 73: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	17,  // 74: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	52,  // 75: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	53,  // 76: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	54,  // 77: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	105, // 78: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	105, // 79: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	105, // 80: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	105, // 81: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 82: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	99,  // 83: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	48,  // 84: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	49,  // 85: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	46,  // 86: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	50,  // 87: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	47,  // 88: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	105, // 89: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	60,  // 90: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	61,  // 91: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	100, // 92: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	62,  // 93: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	63,  // 94: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	51,  // 95: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	57,  // 96: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	55,  // 97: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	19,  // 98: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	105, // 99: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	59,  // 100: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	58,  // 101: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 102: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	65,  // 103: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	64,  // 104: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	101, // 105: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 106: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	104, // 107: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 108: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	24,  // 109: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	56,  // 110: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	38,  // 111: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	37,  // 112: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 113: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	66,  // 114: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	104, // 115: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	104, // 116: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	38,  // 117: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	102, // 118: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	24,  // 119: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	69,  // 120: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 121: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 122: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	70,  // 123: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	105, // 124: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	105, // 125: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	105, // 126: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	105, // 127: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	92,  // 128: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 129: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 130: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	104, // 131: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	104, // 132: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	76,  // 133: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 134: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	71,  // 135: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	72,  // 136: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	74,  // 137: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	104, // 138: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	73,  // 139: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	75,  // 140: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	78,  // 141: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	104, // 142: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	79,  // 143: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	74,  // 144: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	105, // 145: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	34,  // 146: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	92,  // 147: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 148: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	83,  // 149: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	103, // 150: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 151: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	82,  // 152: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	84,  // 153: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	85,  // 154: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	104, // 155: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	56,  // 156: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 157: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	38,  // 158: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	37,  // 159: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 160: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	86,  // 161: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	35,  // 162: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	37,  // 163: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 164: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	66,  // 165: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	104, // 166: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	104, // 167: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	88,  // 168: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	89,  // 169: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	37,  // 170: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	91,  // 171: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	29,  // 172: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	105, // 173: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	174, // [174:174] is the sub-list for method output_type
+	174, // [174:174] is the sub-list for method input_type
+	174, // [174:174] is the sub-list for extension type_name
+	174, // [174:174] is the sub-list for extension extendee
+	0,   // [0:174] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -8985,7 +9144,7 @@ func file_swarmnet_v1_objects_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
-			NumEnums:      21,
+			NumEnums:      23,
 			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   0,

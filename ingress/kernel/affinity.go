@@ -1,0 +1,102 @@
+package kernel
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/affinity"
+	"github.com/swarmnet/swarmnet/internal/nft"
+)
+
+// sticky has the maps and chains of the ports with affinity, of one family. All ports of a service share a map, which
+// is named after a hash of the service's id:
+//
+//	map clients4_1f0c… { typeof numgen random mod 65536 : ip daddr }     { 0 : 10.0.1.3, 1 : 10.0.1.2, … }
+//	chain clients4_1f0c…_tcp80 { dnat ip to jhash ip saddr mod 4096 seed 0x53776d00 map @clients4_1f0c…:80 }
+//
+// Virtual addresses need neither: their client is the sandbox, so its task is known beforehand.
+type sticky struct {
+	v6     bool
+	sets   map[string]nft.Set
+	chains map[string]nft.Chain
+}
+
+func newSticky(v6 bool) sticky { return sticky{v6, map[string]nft.Set{}, map[string]nft.Chain{}} }
+
+// add adds a port whose backends listen on target, and returns its chain.
+func (s sticky) add(port ingress.Port, target uint16) string {
+	sum := sha256.Sum256([]byte(port.Service))
+	set := fmt.Sprintf("clients%s_%x", suffix(s.v6), sum[:8])
+	if _, made := s.sets[set]; !made {
+		elems := make(map[string]string, affinity.Buckets)
+		for i, a := range port.Buckets(s.v6) {
+			elems[keySlot(i)] = keyAddr(a)
+		}
+		s.sets[set] = nft.Set{Name: set, Key: nft.TypeNumber, Data: typeAddr(s.v6), Elems: elems}
+	}
+	name := fmt.Sprintf("%s_%s%d", set, port.Protocol, target)
+	hash := nft.SaddrHash{V6: s.v6, N: affinity.Buckets, Seed: affinity.HashSeed}
+	s.chains[name] = nft.Chain{Name: name, Rules: []nft.Rule{
+		nft.R(nft.INet, nft.NFProto(s.v6), nft.L4Proto(protoNumber(port.Protocol)), hash.DNAT(set, target)),
+	}}
+	return name
+}
+
+// addTo adds the maps to a table, and returns the chains.
+func (s sticky) addTo(t *nft.Table) (chains []nft.Chain) {
+	for _, name := range slices.Sorted(maps.Keys(s.sets)) {
+		t.Sets = append(t.Sets, s.sets[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.chains)) {
+		chains = append(chains, s.chains[name])
+	}
+	return chains
+}
+
+// isSticky reports whether a port is balanced by a hash of the client's address.
+func isSticky(p ingress.Port) bool { return p.Affinity && canHash() }
+
+// splitSticky returns the ports without affinity, and the others by their service.
+func splitSticky(ports []ingress.Port) (plain []ingress.Port, by map[swarmnet.ServiceID][]ingress.Port) {
+	if !slices.ContainsFunc(ports, isSticky) {
+		return ports, nil
+	}
+	by = map[swarmnet.ServiceID][]ingress.Port{}
+	for _, p := range ports {
+		if isSticky(p) {
+			by[p.Service] = append(by[p.Service], p)
+		} else {
+			plain = append(plain, p)
+		}
+	}
+	return plain, by
+}
+
+// changedSticky returns all ports of the services in a that have other ports in b, because they share a map.
+func changedSticky(a, b map[swarmnet.ServiceID][]ingress.Port) (out []ingress.Port) {
+	for id, ports := range a {
+		if !slices.EqualFunc(ports, b[id], ingress.Port.Equal) {
+			out = append(out, ports...)
+		}
+	}
+	return out
+}
+
+// TryAffinity returns the reason why the kernel refuses the rules of ports with affinity, or nil.
+func TryAffinity() error {
+	rule := nft.R(nft.INet, nft.SaddrHash{N: affinity.Buckets, Seed: affinity.HashSeed}.Try())
+	chain := nft.Chain{Name: "try", Rules: []nft.Rule{rule}}
+	return tryTable(nft.Table{Family: nft.INet, Name: "try", Chains: []nft.Chain{chain}})
+}
+
+// canHash reports whether the kernel has the hash. If not, ports with affinity are balanced like others, because one
+// refused rule would stop the updates of all ports. The service's status names such a node.
+var canHash = sync.OnceValue(func() bool { return !errors.Is(TryAffinity(), unix.ENOENT) })
