@@ -99,15 +99,15 @@ func (s ServiceSpec) CannotBalance(d NodeDescription) string {
 	least := s.Balance == BalanceLeastConnections
 	switch {
 	case d.FeatureLevel < BalancingLevel:
-		return "its swarmnet is too old for --affinity, --prefer and --balance: upgrade it"
+		return "the node's swarmnet is too old for --affinity, --prefer and --balance: upgrade it"
 	case least && strings.HasPrefix(d.Balancer, "nft"):
-		return "least connections need IPVS, and it balances by nftables"
+		return "least connections need IPVS, and the node balances by nftables"
 	case least && !d.LeastForPorts:
-		return "least connections need the module ip_vs_lc, which its kernel lacks"
+		return "least connections need the module ip_vs_lc, which the node's kernel lacks"
 	case least && !mesh && !d.LeastForVIPs:
-		return "least connections need IPVS, which has its virtual addresses only with `daemon --balancer ipvs`"
+		return "least connections need IPVS, which balances virtual addresses only with `daemon --balancer ipvs`"
 	case s.Affinity != AffinityNone && mesh && len(d.Features) > 0 && !slices.Contains(d.Features, FeatureHashes):
-		return "affinity needs the module nft_hash, which its kernel lacks"
+		return "affinity needs the module nft_hash, which the node's kernel lacks"
 	}
 	return ""
 }

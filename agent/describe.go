@@ -19,6 +19,9 @@ func (a *Agent) describeAtLevel(set swarmnet.AssignmentSet) {
 	if stored.Resources == (swarmnet.Resources{}) { // it was stored at a level that leaves them out
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.ConfinementLevel-1)
 	}
+	if least, _ := a.cfg.Balancing.LeastConnections(); least && !stored.LeastForPorts { // the same
+		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.BalancingLevel-1)
+	}
 	if stored.FeatureLevel < level && a.toldLevel < level {
 		a.toldLevel = level
 		a.session.Describe()

@@ -42,6 +42,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"publish": publish,
 	"carry":   takePath,
 	"filter":  filterConnections,
+	"choose":  chooseTasks,
 	"compare": compareWithSwarm,
 	"passes":  stayStill,
 	"look":    lookAtFabric,

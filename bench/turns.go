@@ -52,6 +52,7 @@ func newTurnWay(server string, to netip.AddrPort) (*turnWay, error) {
 			return err
 		}
 		return errors.Join(unix.SetsockoptInt(w.listener, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
+			unix.SetsockoptInt(w.listener, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1),
 			unix.Bind(w.listener, &unix.SockaddrInet4{Port: targetPort}), unix.Listen(w.listener, 8))
 	}); err != nil {
 		return nil, err
@@ -62,6 +63,9 @@ func newTurnWay(server string, to netip.AddrPort) (*turnWay, error) {
 	}
 	return w, err
 }
+
+// stopListening frees the server's port for another way.
+func (w *turnWay) stopListening() { unix.Close(w.listener) }
 
 // blockingSocket returns a TCP socket whose calls fail after ten seconds. It uses cubic, because pacing needs timers.
 func blockingSocket() (int, error) {

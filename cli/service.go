@@ -65,6 +65,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 				a.notePolicy(cmd.Context(), m.GetSpec())
 			}
 			a.noteStartFirst(m.GetSpec())
+			a.noteBalancing(cmd.Context(), m.GetSpec())
 			a.noteDockerSocket(m.GetSpec(), "")
 			return a.wait(cmd.Context(), w, ops.Change{Service: m})
 		}}
@@ -260,6 +261,9 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		}
 		if (moved || f.Changed("allow-from", "allow-from-add", "allow-from-rm")) && !w.quiet {
 			a.notePolicy(cmd.Context(), m.GetSpec())
+		}
+		if moved || f.Changed("balance") {
+			a.noteBalancing(cmd.Context(), m.GetSpec())
 		}
 		a.noteStartFirst(m.GetSpec())
 		a.noteDockerSocket(m.GetSpec(), socketNote)

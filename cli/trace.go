@@ -21,7 +21,10 @@ func (a *app) traceCmd() *cobra.Command {
 		Long: `Trace the path of a packet from FROM, a sandbox of this node or a service's task, to TO. TO is a
 name, an address, or :PORT for a published port. Each step prints its result. Connections are tested
 from inside the sandbox. The trace ends at the first step that fails, with the reason and exit
-status 1. Docker has no such command.`,
+status 1. Docker has no such command.
+
+For a published port, FROM may be the address of a client outside. Nothing is tested then, but the
+trace names the task that this client gets from a service with affinity.`,
 		Args: exactly("FROM", "TO[:PORT]"), RunE: func(cmd *cobra.Command, args []string) error {
 			if format != "text" && format != "json" {
 				return usagef("--format %q: text or json is wanted", format)

@@ -3,6 +3,7 @@ package manager
 import (
 	"math"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -99,6 +100,7 @@ func collectServices(s *metrics.Scrape, v *state.State) {
 		s.Add(metrics.ServiceTasksDesired, float64(orchestrator.StatusIn(v, service).Desired), name)
 		paused := update == swarmnet.UpdatePaused || update == swarmnet.UpdateRollbackPaused
 		s.AddBool(metrics.ServiceUpdatePaused, paused, name)
+		collectBalancing(s, v, service.Spec)
 		count := map[swarmnet.TaskState]float64{}
 		for t := range v.Shared().TasksByService(service.ID) {
 			if t.Desired <= swarmnet.DesireRunning && (t.Standalone() || !v.Shared().Lost(t)) {
@@ -111,6 +113,20 @@ func collectServices(s *metrics.Scrape, v *state.State) {
 			}
 		}
 	}
+}
+
+func collectBalancing(s *metrics.Scrape, v *state.State, spec swarmnet.ServiceSpec) {
+	if !spec.HasBalancing() {
+		return
+	}
+	unmet := 0.0
+	for n := range v.Nodes() {
+		if n.Status.State == swarmnet.NodeReady && spec.CannotBalance(n.Description) != "" {
+			unmet++
+		}
+	}
+	s.Add(metrics.ServiceBalancing, unmet,
+		spec.Name, spec.Affinity.String(), strings.Join(spec.Prefer, ","), spec.Balance.String())
 }
 
 func collectNetworks(s *metrics.Scrape, v *state.State) {

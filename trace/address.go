@@ -88,6 +88,9 @@ const most = 8
 // vip tests each task of a virtual address, and then the address itself.
 func (t *tracer) vip(a netip.Addr, s swarmnet.Service, n swarmnet.NetworkID) bool {
 	usable := t.backends("vip", s, n)
+	if len(usable) > 0 && !t.vipChoice(a, s) {
+		return false
+	}
 	port := t.port
 	if port == 0 {
 		port = likelyPort(s)

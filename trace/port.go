@@ -68,6 +68,9 @@ func (t *tracer) published(at netip.Addr) {
 	if !to.IsValid() {
 		to = t.set.Nodes[t.set.Self].Description.VTEP
 	}
+	if !t.portChoice(p, node, to.Unmap()) || t.client.IsValid() {
+		return
+	}
 	if !to.IsValid() {
 		to = p.Backends[0].Addr // if the node has no VTEP, connect to the task
 		t.port = p.Backends[0].Port

@@ -24,7 +24,7 @@ const (
 
 // Step is a step of the trace.
 type Step struct {
-	Step    string // "from", "name", "vip", "port", "endpoint", "node", "vtep", "policy", "probe"
+	Step    string // "from", "name", "vip", "port", "balance", "endpoint", "node", "vtep", "policy", "probe"
 	Verdict Verdict
 	Found   string
 	Why     string // reason, unless the verdict is ok
@@ -41,7 +41,7 @@ type Input struct {
 	// Elsewhere returns the managers' information about a name that is unknown here, or an empty string. It is nil if
 	// this node is not a manager.
 	Elsewhere func(name string) string
-	From      string // name, id, or prefix of an id
+	From      string // name, id, or prefix of an id; or the address of a client outside
 	To        string // NAME, ADDRESS or nothing, with or without :PORT
 }
 
@@ -90,6 +90,7 @@ type tracer struct {
 	err   error
 
 	from           swarmnet.Task // the sandbox at the beginning of the path
+	client         netip.Addr    // or the client outside
 	stack          swarmnet.TaskID
 	networks       []swarmnet.NetworkID // networks of the stack, in the resolver's order
 	port           uint16               // 0: none given
@@ -109,7 +110,7 @@ func (t *tracer) note(step, found, why string) bool { return t.say(step, Note, f
 func (t *tracer) fail(step, found, why string) bool { return t.say(step, Failed, found, why) }
 
 func (t *tracer) run() {
-	if !t.start() {
+	if !t.fromOutside() && !t.start() {
 		return
 	}
 	host, port, err := parseTarget(t.in.To)
@@ -120,6 +121,8 @@ func (t *tracer) run() {
 	t.port = port
 	addr, err := netip.ParseAddr(host)
 	switch {
+	case t.client.IsValid() && (port == 0 || host != "" && (err != nil || !t.ofNode(addr.Unmap()))):
+		t.fail("to", t.in.To, "a client outside reaches only published ports: give :PORT, or a node's ADDRESS:PORT")
 	case host == "":
 		t.published(netip.Addr{})
 	case err == nil && t.ofNode(addr.Unmap()):

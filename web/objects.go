@@ -87,6 +87,7 @@ func serviceOf(s serviceWithStatus) object {
 	return serviceHealth(s).addTo(object{
 		"name": s.Spec.Name, "mode": s.Spec.Mode.String(), "running": s.Running, "desired": s.Desired,
 		"ports": ports, "networks": networks, "checked": s.Spec.Task.Health != nil, "update": s.Update.Message,
+		"balancing": balancingOf(s.Spec),
 	})
 }
 
@@ -103,6 +104,21 @@ func addressOf(a swarmnet.FloatingAddress) object {
 		"name": a.Spec.Name, "ips": a.Spec.IPs, "constraints": a.Spec.Constraints,
 		"node": short(holder.Node), "interface": holder.Interface, "since": holder.Since.UnixMilli(),
 	})
+}
+
+// balancingOf returns a service's choice of balancing in words, or an empty string.
+func balancingOf(s swarmnet.ServiceSpec) string {
+	var words []string
+	if len(s.Prefer) > 0 {
+		words = append(words, "prefers "+strings.Join(s.Prefer, ", then "))
+	}
+	if s.Affinity != swarmnet.AffinityNone {
+		words = append(words, "affinity "+s.Affinity.String())
+	}
+	if s.Balance != swarmnet.BalanceAuto {
+		words = append(words, s.Balance.String())
+	}
+	return strings.Join(words, "; ")
 }
 
 func taskOf(t swarmnet.Task, n swarmnet.Node, endpoints []swarmnet.Endpoint) object {

@@ -31,6 +31,11 @@ func somePorts() (ports []ingress.Port) {
 				published++
 				ports = append(ports, ingress.Port{Protocol: proto, Published: published, HostIP: host, Backends: backends})
 			}
+			published++
+			ports = append(ports, ingress.Port{
+				Protocol: proto, Published: published, HostIP: host, Backends: all, Affinity: true,
+				Ranks: []ingress.Rank{{Addr: all[0].Addr}, {Addr: all[3].Addr}},
+			})
 		}
 	}
 	return ports

@@ -45,6 +45,7 @@ const (
 	ServiceTasksDesired
 	ServiceTasks
 	ServiceUpdatePaused
+	ServiceBalancing
 	NetworkAddresses
 
 	// Metrics of the process.
@@ -134,6 +135,8 @@ var Catalog = [...]Description{
 			"The state running is present even if it is 0."},
 	ServiceUpdatePaused: {"swarmnet_service_update_paused", "gauge", "service",
 		"1 if an update or a rollback has failed and waits for a user."},
+	ServiceBalancing: {"swarmnet_service_balancing_unmet_nodes", "gauge", "service affinity prefer balance",
+		"Nodes that do not balance a service as it asks. It is present only for services with a choice of balancing."},
 	NetworkAddresses: {"swarmnet_network_addresses", "gauge", "network state",
 		"Addresses for automatic allocation in a network's fullest subnet: free or used."},
 	processStart: {"process_start_time_seconds", "gauge", "",

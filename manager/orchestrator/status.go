@@ -249,7 +249,7 @@ func (c *convergence) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (
 			}
 		}
 		if why := c.Spec.CannotBalance(n.Description); why != "" {
-			report("the node does not balance as the service asks: "+why, true)
+			report("the balancing is not as asked: "+why, true)
 		}
 		for _, d := range n.Degraded {
 			if c.publishes(n.ID, d) {

@@ -159,6 +159,7 @@ function service(s) {
       Mode: s.mode,
       Tasks: `${s.running} of ${s.desired} running`,
       "Health check": s.checked ? "yes" : "none: a running process counts as healthy",
+      Balancing: s.balancing,
       "Last update": s.update,
     }),
     ways.length > 0 && section("Reached from", ways),

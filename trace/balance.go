@@ -1,0 +1,111 @@
+package trace
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/affinity"
+)
+
+// fromOutside takes an address as the beginning of the path, unless a sandbox has such a name. Only published ports can
+// be traced for such a client, and no connection is tested.
+func (t *tracer) fromOutside() bool {
+	client, err := netip.ParseAddr(t.in.From)
+	if _, n := t.find(t.in.From); err != nil || n > 0 {
+		return false
+	}
+	t.client = client.Unmap().WithZone("")
+	return true
+}
+
+// vipChoice names the tasks to which the sandbox's balancer leads, if the service has a choice of balancing.
+func (t *tracer) vipChoice(a netip.Addr, s swarmnet.Service) bool {
+	if !s.Spec.HasBalancing() {
+		return true
+	}
+	for _, v := range ingress.ComputeVIPs(t.set, t.in.View)[t.stack] {
+		if v.Addr == a {
+			return t.choice(s.Spec, t.set.Self, v.Client, v.Serving(), t.set.Nodes[t.set.Self].Description.LeastForVIPs)
+		}
+	}
+	return true
+}
+
+// portChoice does the same for a port on the mesh, at the address to of an entry node.
+func (t *tracer) portChoice(p ingress.Port, entry swarmnet.NodeID, to netip.Addr) bool {
+	spec := t.set.Services[p.Service].Spec
+	if !spec.HasBalancing() || p.Mode != swarmnet.PublishIngress {
+		return true
+	}
+	set := t.set
+	set.Self = entry // near tasks are near that node
+	for _, q := range ingress.ComputeMesh(set, t.in.View).Ports {
+		if q.Key() == p.Key() && q.Service == p.Service {
+			p = q
+		}
+	}
+	client, hairpin := t.client, !t.client.IsValid() && !t.in.Host[t.stack] && entry == t.set.Self
+	for _, ep := range t.endpointsOf(t.stack) {
+		if hairpin && ep.DefaultRoute {
+			client = ep.Addr(to.Is6())
+		}
+	}
+	client = cmp.Or(client, t.set.Nodes[t.set.Self].Description.VTEP.Unmap())
+	var serving []netip.Addr
+	for _, b := range p.Near(client.Is6()) {
+		serving = append(serving, b.Addr)
+	}
+	if buckets := p.Buckets(client.Is6()); buckets != nil {
+		serving = []netip.Addr{buckets[affinity.Bucket(client)]}
+	}
+	return t.choice(spec, entry, client, serving, !hairpin && set.Nodes[entry].Description.LeastForPorts)
+}
+
+// choice emits the step. counts says whether the balancer of node by can count connections.
+func (t *tracer) choice(
+	spec swarmnet.ServiceSpec, by swarmnet.NodeID, client netip.Addr, serving []netip.Addr, counts bool,
+) bool {
+	if len(serving) == 0 {
+		return t.fail("balance", "client "+client.String(), "no task takes connections of its address family")
+	}
+	var how []string
+	if len(spec.Prefer) > 0 {
+		how = append(how, fmt.Sprintf("prefer %s from node %s", strings.Join(spec.Prefer, ", "), t.node(by)))
+	}
+	if spec.Balance != swarmnet.BalanceAuto {
+		how = append(how, spec.Balance.String())
+	}
+	who := "new connections go to"
+	if spec.Affinity != swarmnet.AffinityNone {
+		how, who = append(how, "affinity "+spec.Affinity.String()), fmt.Sprintf("client %s gets", client)
+	}
+	found := fmt.Sprintf("%s: %s %s", strings.Join(how, "; "), who, t.tasksAt(serving))
+	switch why := spec.CannotBalance(t.set.Nodes[by].Description); {
+	case why != "":
+		return t.note("balance", found, fmt.Sprintf("node %s does not follow this: %s", t.node(by), why))
+	case spec.Balance == swarmnet.BalanceLeastConnections && !counts:
+		return t.note("balance", found, "nftables balances this way, and picks at random")
+	}
+	return t.ok("balance", found)
+}
+
+// tasksAt returns the names and nodes of the tasks with some addresses, which must be ordered.
+func (t *tracer) tasksAt(addrs []netip.Addr) string {
+	var names []string
+	for _, ep := range t.set.Endpoints {
+		_, found := slices.BinarySearchFunc(addrs, ep.Addr(addrs[0].Is6()), netip.Addr.Compare)
+		if found && ep.Service != "" {
+			names = append(names, short(ep.TaskName)+" on node "+t.node(ep.Node))
+		}
+	}
+	slices.Sort(names)
+	if len(names) > most {
+		names = append(names[:most], fmt.Sprintf("%d more", len(names)-most))
+	}
+	return strings.Join(names, ", ")
+}
