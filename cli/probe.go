@@ -84,6 +84,7 @@ func (a *app) probeCmd() *cobra.Command {
 	get := &cobra.Command{Use: "get URL", Args: exactly("URL"), RunE: func(cmd *cobra.Command, args []string) error {
 		return probe.Get(cmd.Context(), a.stdout, args[0], 5*time.Minute)
 	}}
+	cmd.AddCommand(a.probeClientsCmd())
 	cmd.AddCommand(a.probeDNSCmds()...)
 	cmd.AddCommand(ask, load, flood, hold, fetch, same, serve, get, udp, a.probeWritesCmd(), a.probeGossipCmd())
 	return cmd

@@ -28,7 +28,7 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 		if view.Nodes[ep.Node] == Alive {
 			alive = append(alive, ep)
 		}
-		if !inDoubt(set, view, ep.Node) {
+		if !inDoubt(set, view, ep.Node) || keepsClients(set, view, ep) {
 			sure = append(sure, ep)
 		}
 	}
@@ -61,6 +61,12 @@ func ready(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool
 		return ep.State == swarmnet.TaskRunning
 	}
 	return row.State == EndpointReady || row.State == EndpointUp && ep.State == swarmnet.TaskRunning && task
+}
+
+// keepsClients reports whether an endpoint of a service with affinity stays in use while its node has no session. It
+// does if memberlist considers the node alive. Otherwise each restart of a manager would move clients.
+func keepsClients(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool {
+	return view.Nodes[ep.Node] == Alive && set.Services[ep.Service].Spec.Affinity != swarmnet.AffinityNone
 }
 
 // inDoubt reports whether a node may be gone. It returns false for this node.

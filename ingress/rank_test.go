@@ -100,6 +100,19 @@ func TestAffinityFollowsTheSlot(t *testing.T) {
 	}
 }
 
+func TestAffinityOutlastsALostSession(t *testing.T) {
+	w := newBalanced(sticky, 4)
+	before, n := w.port("n1").Buckets(false), w.Nodes["n2"]
+	n.Status.State = swarmnet.NodeDisconnected
+	w.Nodes["n2"] = n
+	for liveness, stays := range map[gossip.Liveness]bool{gossip.Alive: true, gossip.Suspect: false} {
+		view := gossip.View{Nodes: map[swarmnet.NodeID]gossip.Liveness{"n2": liveness}}
+		if got := slices.Equal(ComputeMesh(w.AssignmentSet, view).Ports[0].Buckets(false), before); got != stays {
+			t.Errorf("with liveness %v, the clients stay: %v", liveness, got)
+		}
+	}
+}
+
 func TestASandboxGetsOneTaskByAllWays(t *testing.T) {
 	w := newBalanced(sticky, 3)
 	for slot := 1; slot < 200; slot += 4 {

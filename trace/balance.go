@@ -23,6 +23,15 @@ func (t *tracer) fromOutside() bool {
 	return true
 }
 
+// protocol returns the protocol of the port to trace. A sandbox can only test TCP. A client outside tests nothing.
+func (t *tracer) protocol(mesh ingress.Mesh) swarmnet.Protocol {
+	i := slices.IndexFunc(mesh.Ports, func(p ingress.Port) bool { return p.Published == t.port })
+	if i < 0 || !t.client.IsValid() {
+		return swarmnet.TCP
+	}
+	return mesh.Ports[i].Protocol
+}
+
 // vipChoice names the tasks to which the sandbox's balancer leads, if the service has a choice of balancing.
 func (t *tracer) vipChoice(a netip.Addr, s swarmnet.Service) bool {
 	if !s.Spec.HasBalancing() {

@@ -45,11 +45,12 @@ func (t *tracer) published(at netip.Addr) {
 		return
 	}
 	mesh := ingress.ComputeMesh(t.set, t.in.View)
+	proto := t.protocol(mesh)
 	match := func(p ingress.Port) bool {
-		return p.Published == t.port && p.Protocol == swarmnet.TCP && (!p.HostIP.IsValid() || !at.IsValid() || p.HostIP == at) &&
+		return p.Published == t.port && p.Protocol == proto && (!p.HostIP.IsValid() || !at.IsValid() || p.HostIP == at) &&
 			(node == t.set.Self || p.Mode == swarmnet.PublishIngress)
 	}
-	what := fmt.Sprintf("port %d/tcp of %s", t.port, owner)
+	what := fmt.Sprintf("port %d/%s of %s", t.port, proto, owner)
 	i := slices.IndexFunc(mesh.Ports, match)
 	if i < 0 {
 		t.fail("port", what, t.unpublished(mesh, node))

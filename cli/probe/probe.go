@@ -80,6 +80,19 @@ func Repeat(ctx context.Context, urls []string, count int, timeout time.Duration
 	return out
 }
 
+// Clients sends a request to each URL from count addresses of this host, beginning with first.
+func Clients(ctx context.Context, urls []string, first netip.Addr, count int, timeout time.Duration) (out []Reply) {
+	for from := first; len(out) < count*len(urls); from = from.Next() {
+		d := &net.Dialer{Timeout: timeout, LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}
+		c := client(timeout, 0)
+		c.Transport = &http.Transport{DialContext: d.DialContext, DisableKeepAlives: true}
+		for _, url := range urls {
+			out = append(out, Ask(ctx, c, url))
+		}
+	}
+	return out
+}
+
 // Download is the result of fetching /bytes/N from a whoami server.
 type Download struct {
 	Octets int64         `json:"octets"`

@@ -12,6 +12,7 @@ run overlay-kernel '^TestKernel' '^TestKernelSaved'
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 run e2e '^TestE2E(PublishedPort|NamesAndVIP|PortThatAnotherHolds|UDPClientMoves|BalancerIsTold|PolicyOnEveryWay|Limits)$'
 run e2e '^TestE2E(StartFirstAnswersThroughout|RemovedServiceIsGone|NodeDies|ExternalService|IPVSRepaired)$'
+run e2e '^TestE2EIPVSBesideOtherBalancers$'
 run e2e '^TestE2EConnectionsToTasks$/stopping'
 (export SWARMNET_BALANCER=auto && run e2e '^TestE2E(BalancerIsTold|NamesAndVIP|ConnectionsToDeadTasksAreReset)$')
 run agent '^TestKernelHealing$'

@@ -117,8 +117,8 @@ func dataPathBugs() []Bug {
 		Why:  "A port of the host leads to another task of the service.",
 	}, {
 		Name: "ingress-unready-backends", File: "ingress/mesh.go",
-		Old:  "range gossip.Usable(b.set, b.view, current) {",
-		New:  "range current {",
+		Old:  "usable := gossip.Usable(b.set, b.view, current)",
+		New:  "usable := current",
 		Test: Test{ingress, "Test"},
 		Why:  "Connections are led to tasks that drain or have not started.",
 	}, {

@@ -87,7 +87,7 @@ func gossipBugs() []Bug {
 		Why:  "A partition takes a service away whose tasks are well.",
 	}, {
 		Name: "gossip-serve-from-the-dead", File: dir + "/usable.go",
-		Old:  "		if !inDoubt(set, view, ep.Node) {\n",
+		Old:  "		if !inDoubt(set, view, ep.Node) || keepsClients(set, view, ep) {\n",
 		New:  "		if true {\n",
 		Test: Test{dir, "TestUsable"},
 		Why:  "Connections are led to a node that is dead.",

@@ -10,6 +10,18 @@ func ipvsBugs() []Bug {
 		Test: Test{"doctor", "TestBalancerIsReported"},
 		Why:  "A host without a daemon is said to balance.",
 	}, {
+		Name: "affinity-by-task", File: "ingress/rank.go",
+		Old:  "	case ep.Slot != 0:",
+		New:  "	case ep.Slot != 0 && mode.IsJob():",
+		Test: Test{"ingress", "TestAffinityFollowsTheSlot"},
+		Why:  "Each step of an update moves clients of other tasks.",
+	}, {
+		Name: "prefer-misses-new-labels", File: "internal/changes/changes.go",
+		Old:  "		if labelled || old.Status.State",
+		New:  "		if old.Status.State",
+		Test: Test{"internal/changes", "TestPartsGiveTheSameAsTheWhole"},
+		Why:  "A node that has changed its zone stays near.",
+	}, {
 		Name: "ipvs-change-is-nothing", File: "ingress/kernel/ipvs/diff.go",
 		Old:  "		case h.same(w):",
 		New:  "		case h.Method == w.Method && h.Upper == w.Upper:",
