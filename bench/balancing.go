@@ -78,7 +78,8 @@ func chooseTasks(ctx context.Context, _ []string, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close(context.Background())) }()
-	if err := errors.Join(s.host("client", clientAddr), s.host("s1", hostAddr), s.host("s2", hostAddr.Next())); err != nil {
+	err = errors.Join(s.host("client", clientAddr), s.host("s1", hostAddr), s.host("s2", hostAddr.Next()))
+	if err != nil {
 		return err
 	}
 	pair, err := newMeshPair(s, [2]string{"s1", "s2"})

@@ -30,7 +30,7 @@ var scenarios = []scenario{
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
 	{"swarm", "the CPU time of a published port against a model of Docker Swarm's path", againstSwarm},
-	{"balancing", "a connection with affinity against one without, and a local task against a remote one", balancingCost},
+	{"balancing", "a connection with affinity against one without; a local task against a remote one", balancingCost},
 	{"writes", "small durable writes by the control API against those to etcd", smallWrites},
 	{"stack", "a stack of 100 services checked and stored, against 100 calls of the API", largeStack},
 	{"docker", "1,000 services and their tasks listed by Docker's API, against gRPC", dockerLists},

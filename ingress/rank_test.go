@@ -25,7 +25,8 @@ func newBalanced(spec swarmnet.ServiceSpec, tasks int) balanced {
 	w.Services["web"] = swarmnet.Service{
 		ID: "web", Spec: spec, Ports: []swarmnet.PortSpec{{Published: 80, Target: 80}},
 		VIPs: []swarmnet.VIP{
-			{Network: "app", Addr: netip.MustParseAddr("10.0.9.9")}, {Network: "app", Addr: netip.MustParseAddr("fd00::9:9")},
+			{Network: "app", Addr: netip.MustParseAddr("10.0.9.9")},
+			{Network: "app", Addr: netip.MustParseAddr("fd00::9:9")},
 		},
 	}
 	for slot := 1; slot <= tasks; slot++ {

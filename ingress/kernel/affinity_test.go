@@ -71,7 +71,8 @@ func (c *cluster) sticks(clients []netip.Addr) {
 				to = n.entry6(8080)
 			}
 			for _, network := range []string{"tcp", "udp"} {
-				if got, saw := askFrom(c.t, c.outside, network, port6(client, 0), to); got != want || saw.Addr() != client {
+				got, saw := askFrom(c.t, c.outside, network, port6(client, 0), to)
+				if got != want || saw.Addr() != client {
 					c.t.Fatalf("%s from %s to %s: %s saw %s, want %s", network, client, to, got, saw, want)
 				}
 			}
@@ -88,7 +89,8 @@ func TestKernelConformanceAffinity(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		c.bothFamilies()
-		ports := append(web(swarmnet.PublishIngress), swarmnet.PortSpec{Protocol: swarmnet.SCTP, Published: 8080, Target: 80},
+		ports := append(web(swarmnet.PublishIngress),
+			swarmnet.PortSpec{Protocol: swarmnet.SCTP, Published: 8080, Target: 80},
 			swarmnet.PortSpec{Published: 8443, Target: 80, HostIP: c.nodes[0].under})
 		c.service6("web", "10.0.1.200", ports...)
 		c.service("client", "10.0.1.201")
@@ -109,7 +111,8 @@ func TestKernelConformanceAffinity(t *testing.T) {
 			}
 		}
 		for _, client := range slices.DeleteFunc(clients, netip.Addr.Is6) {
-			if got, _ := askFrom(t, c.outside, "tcp", port6(client, 0), port6(c.nodes[0].under, 8443)); got != c.taskOf(client) {
+			got, _ := askFrom(t, c.outside, "tcp", port6(client, 0), port6(c.nodes[0].under, 8443))
+			if got != c.taskOf(client) {
 				t.Errorf("%s gets %s at a port on one address, want %s", client, got, c.taskOf(client))
 			}
 		}
@@ -160,7 +163,8 @@ func TestKernelConformancePreference(t *testing.T) {
 			c.balance(0, "c1", box)
 			for conn, want := range open {
 				if got, _, err := say(conn); err != nil || got != want {
-					t.Fatalf("step %d: %s %s had %s, and has %q: %v", i, conn.LocalAddr().Network(), conn.RemoteAddr(), want, got, err)
+					t.Fatalf("step %d: %s %s had %s, and has %q: %v",
+						i, conn.LocalAddr().Network(), conn.RemoteAddr(), want, got, err)
 				}
 			}
 			for k := range 24 {
@@ -199,7 +203,8 @@ func TestKernelIPVSLeastConnectionsOfOneService(t *testing.T) {
 		c.desire("t2", step.t2)
 		c.choose(swarmnet.ServiceSpec{Balance: swarmnet.BalanceLeastConnections})
 		c.balance(0, "c1", box)
-		for from, to := range map[*kerneltest.NS]string{c.outside: port6(c.nodes[0].under, 8080), box: "10.0.1.200:80"} {
+		ways := map[*kerneltest.NS]string{c.outside: port6(c.nodes[0].under, 8080), box: "10.0.1.200:80"}
+		for from, to := range ways {
 			for range 5 {
 				conn, err := dial(from, "tcp", ":0", to)
 				if err != nil {

@@ -207,7 +207,7 @@ func (c *convergence) problem(p swarmnet.ServiceProblem) {
 // countNodes counts the connected nodes, and those that answer. It returns how many have applied the service with its
 // current tasks: such a node does not answer if a port is blocked there. If serving is set, it adds the nodes' problems.
 func (c *convergence) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (applied uint32) {
-	newest := c.Meta.Updated
+	newest, chosen := c.Meta.Updated, c.Spec.HasBalancing()
 	for _, t := range c.tasks {
 		if !t.Status.State.Terminal() {
 			newest = max(newest, t.Balanced)
@@ -248,8 +248,10 @@ func (c *convergence) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (
 				answers = false
 			}
 		}
-		if why := c.Spec.CannotBalance(n.Description); why != "" {
-			report("the balancing is not as asked: "+why, true)
+		if chosen {
+			if why := c.Spec.CannotBalance(n.Description); why != "" {
+				report("the balancing is not as asked: "+why, true)
+			}
 		}
 		for _, d := range n.Degraded {
 			if c.publishes(n.ID, d) {
