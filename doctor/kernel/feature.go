@@ -48,7 +48,7 @@ func Features() ([]doctor.Feature, error) {
 		tryLock(c))
 	try(doctor.Feature{Name: "nftables NAT", Cure: "`modprobe -a nf_tables nft_chain_nat nft_masq nft_fib_inet nft_numgen`"}, tryTable(c.NS(), natTable()))
 	try(doctor.Feature{Name: swarmnet.FeatureHashes, Cure: "`modprobe nft_hash`",
-		Restriction: "published ports have no affinity here"}, mesh.TryAffinity())
+		Restriction: "published ports have no affinity here"}, tryTable(c.NS(), nft.HashProbe()))
 	try(doctor.Feature{Name: "nftables for bridges", Cure: "`modprobe nft_meta_bridge`, or a kernel with CONFIG_NF_TABLES_BRIDGE"}, tryTable(c.NS(), bridgeTable()))
 	try(doctor.Feature{Name: "nftables for Ethernet headers", Cure: "nothing for some ten nodes; for hundreds, run the daemon as the host's root, not in a user namespace",
 		Restriction: "a connection to a published port is answered by a route for each node, which takes longer with each"}, mesh.TryReturnByMAC())

@@ -90,13 +90,6 @@ func changedSticky(a, b map[swarmnet.ServiceID][]ingress.Port) (out []ingress.Po
 	return out
 }
 
-// TryAffinity returns the reason why the kernel refuses the rules of ports with affinity, or nil.
-func TryAffinity() error {
-	rule := nft.R(nft.INet, nft.SaddrHash{N: affinity.Buckets, Seed: affinity.HashSeed}.Try())
-	chain := nft.Chain{Name: "try", Rules: []nft.Rule{rule}}
-	return tryTable(nft.Table{Family: nft.INet, Name: "try", Chains: []nft.Chain{chain}})
-}
-
 // canHash reports whether the kernel has the hash. If not, ports with affinity are balanced like others, because one
 // refused rule would stop the updates of all ports. The service's status names such a node.
-var canHash = sync.OnceValue(func() bool { return !errors.Is(TryAffinity(), unix.ENOENT) })
+var canHash = sync.OnceValue(func() bool { return !errors.Is(tryTable(nft.HashProbe()), unix.ENOENT) })

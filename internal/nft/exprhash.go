@@ -31,5 +31,8 @@ func (h SaddrHash) DNAT(set string, port uint16) Part {
 		&expr.Immediate{Register: unix.NFT_REG_2, Data: binary.BigEndian.AppendUint16(nil, port)}, nat)...)
 }
 
-// Try computes the hash and drops the result.
-func (h SaddrHash) Try() Part { return part(h.load()...) }
+// HashProbe returns a table without effect, which a kernel without the hash refuses.
+func HashProbe() Table {
+	rule := R(INet, part(SaddrHash{N: 2, Seed: 1}.load()...))
+	return Table{Family: INet, Name: "hash_probe", Chains: []Chain{{Name: "try", Rules: []Rule{rule}}}}
+}
