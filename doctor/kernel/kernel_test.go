@@ -37,7 +37,8 @@ func TestKernelFeatures(t *testing.T) {
 		}
 	}
 	if want := []string{"network namespaces", "veth", "bridge", "VXLAN", "macvlan", "locking of bridge ports",
-		"nftables NAT", "nftables for bridges", "nftables for Ethernet headers"}; !slices.Equal(names, want) {
+		"nftables NAT", "nftables hashes", "nftables for bridges",
+		"nftables for Ethernet headers"}; !slices.Equal(names, want) {
 		t.Errorf("tried were %q, want %q", names, want)
 	}
 }

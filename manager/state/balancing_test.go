@@ -8,16 +8,18 @@ import (
 
 func TestBalancingNeedsAllNodes(t *testing.T) {
 	n, web := id[swarmnet.NodeID]("n"), id[swarmnet.ServiceID]("sticky")
-	by := func(balancer string) Command {
+	by := func(balancer string) OpenSession {
 		ipvs := balancer != "nft"
-		return OpenSession{Node: n, Manager: n, Description: swarmnet.NodeDescription{
+		return OpenSession{Node: id[swarmnet.NodeID]("n2"), Manager: n, Description: swarmnet.NodeDescription{
 			FeatureLevel: swarmnet.BalancingLevel, Balancer: balancer, LeastForPorts: ipvs, LeastForVIPs: ipvs,
 		}}
 	}
 	spec := swarmnet.ServiceSpec{Name: "sticky", Balance: swarmnet.BalanceLeastConnections}
 	spec.Task.Command = []string{"true"}
 	create := CreateService{swarmnet.Service{ID: web, Spec: spec}}
-	s := apply(t, populated(t), RaiseLevel{swarmnet.BalancingLevel}, atLevel(swarmnet.BalancingLevel-1))
+	manager := by("ipvs rr")
+	manager.Node = n
+	s := apply(t, populated(t), RaiseLevel{swarmnet.BalancingLevel}, manager)
 	refused(t, s, epoch, create, FailedPrecondition, "too old")
 	s = apply(t, s, by("nft"))
 	refused(t, s, epoch, create, FailedPrecondition, "need IPVS")
