@@ -63,6 +63,9 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 			return spec, status.Errorf(codes.InvalidArgument, "the stop signal %v", err)
 		}
 	}
+	if r := v.CheckWiderValues(spec); r != nil {
+		return spec, rejected(r)
+	}
 	if old == nil || !old.Task.HasPlaceholders() {
 		return found(spec, v.CheckPlaceholders(spec.Task))
 	}

@@ -51,22 +51,14 @@ func (c CreateService) apply(x *tx) *Rejection {
 }
 
 func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Rejection {
-	if err := s.Validate(); err != nil {
+	if err := validateAtLevel(s, x.s.Level()); err != nil {
 		return invalid(err)
 	}
 	if r := x.s.CheckPlaceholders(swarmnet.TaskSpec{Hostname: s.Task.Hostname}); r != nil {
 		return r // older managers refuse such a hostname, but accept any environment
 	}
-	templated := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountVolume && m.HasPlaceholder() }
-	if level := x.s.Level(); level < swarmnet.SlotLevel && slices.ContainsFunc(s.Task.Mounts, templated) {
-		return reject(FailedPrecondition, "%v", needsLevel("a placeholder in a volume", swarmnet.SlotLevel, level))
-	}
 	if r := x.checkSecrets(s); r != nil {
 		return r
-	}
-	unnamed := slices.ContainsFunc(s.Task.Mounts, swarmnet.Mount.Unnamed)
-	if level := x.s.Level(); level < swarmnet.ContainerLevel && unnamed {
-		return reject(FailedPrecondition, "%v", needsLevel("a volume without a name", swarmnet.ContainerLevel, level))
 	}
 	if swarmnet.OnHost(s.Networks) {
 		return x.checkOnHost(s)
