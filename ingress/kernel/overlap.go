@@ -25,11 +25,22 @@ import (
 //	postrouting: oifname vmap @shared
 //	             ip saddr 10.0.2.0/24 ip daddr @inner5002_4 masquerade
 //	shared5001:  ip saddr 10.0.1.0/24 ip daddr 10.0.1.0/24 masquerade
+//
+// Several subnets of a family would need a rule for each pair. So their targets have a chain of their own:
+//
+//	shared5003:     ip saddr 10.0.3.0/24 goto shared5003_4          and so on for each subnet
+//	shared5003_4:   ip daddr 10.0.3.0/24 masquerade                 the same
 func overlapRules(m ingress.Mesh) (rules []nft.Rule, chains []nft.Chain, sets []nft.Set) {
 	shared := nft.Set{Name: "shared", Key: nft.TypeIface, Verdict: true, Elems: map[string]string{}}
 	rules = []nft.Rule{nft.R(nft.INet, nft.Jump(shared.Name, nft.FieldOIFName))}
-	for _, sub := range m.Subnets {
-		v6 := sub.Prefix.Addr().Is6()
+	var targets []nft.Chain
+	for rest := m.Subnets; len(rest) > 0; { // subnets are ordered by network and family
+		sub, v6, n := rest[0], rest[0].Prefix.Addr().Is6(), 1
+		for n < len(rest) && rest[n].VNI == sub.VNI && rest[n].Prefix.Addr().Is6() == v6 {
+			n++
+		}
+		family := rest[:n]
+		rest = rest[n:]
 		if sub.Closed {
 			inner := nft.Set{Name: "inner" + sub.VNI.String() + "_" + suffix(v6), Key: typeAddr(v6), Elems: map[string]string{}}
 			for _, d := range m.Direct {
@@ -38,18 +49,30 @@ func overlapRules(m ingress.Mesh) (rules []nft.Rule, chains []nft.Chain, sets []
 				}
 			}
 			sets = append(sets, inner)
-			rules = append(rules, nft.R(nft.INet, nft.SaddrIn(sub.Prefix), nft.In(inner.Name, nft.FieldDaddr(v6)), nft.Masquerade()))
+			for _, sub := range family {
+				rules = append(rules,
+					nft.R(nft.INet, nft.SaddrIn(sub.Prefix), nft.In(inner.Name, nft.FieldDaddr(v6)), nft.Masquerade()))
+			}
 			continue
 		}
 		name := "shared" + sub.VNI.String()
-		if len(chains) == 0 || chains[len(chains)-1].Name != name { // subnets are ordered by network
+		if len(chains) == 0 || chains[len(chains)-1].Name != name {
 			chains = append(chains, nft.Chain{Name: name})
 			shared.Elems[nft.KeyIface(overlay.BridgeName(sub.VNI))] = name
 		}
 		last := &chains[len(chains)-1]
-		last.Rules = append(last.Rules, nft.R(nft.INet, nft.BothIn(sub.Prefix), nft.Masquerade()))
+		if len(family) == 1 {
+			last.Rules = append(last.Rules, nft.R(nft.INet, nft.BothIn(sub.Prefix), nft.Masquerade()))
+			continue
+		}
+		to := nft.Chain{Name: name + "_" + suffix(v6)}
+		for _, sub := range family {
+			last.Rules = append(last.Rules, nft.R(nft.INet, nft.SaddrIn(sub.Prefix), nft.GotoChain(to.Name)))
+			to.Rules = append(to.Rules, nft.R(nft.INet, nft.DaddrIn(sub.Prefix), nft.Masquerade()))
+		}
+		targets = append(targets, to)
 	}
-	return rules, chains, append(sets, shared)
+	return rules, append(chains, targets...), append(sets, shared)
 }
 
 // restrictSubnets drops the networks that have the same subnets in both lists, and a chain of their own. The first
