@@ -36,8 +36,12 @@ const (
 	BalancingLevel = 4
 	// FloatingLevel is the level of floating addresses, and of ports of the mesh on one of them.
 	FloatingLevel = 4
+	// MulticastLevel is the level of networks that carry multicast between nodes.
+	MulticastLevel = 4
 	// SlotLevel is the level from which slots stay with their data, and tasks outlast the absence of their node.
 	SlotLevel = 4
+	// SubnetsLevel is the level from which a network may have several subnets of a family, and change them.
+	SubnetsLevel = 4
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower
@@ -50,6 +54,17 @@ func (t Task) AgentLevel() uint32 {
 		return max(NamesLevel, t.fieldLevel())
 	}
 	return t.fieldLevel()
+}
+
+// AgentLevel returns the feature level that a node needs for a member of the network, or 0 if every node can have one.
+func (n Network) AgentLevel() uint32 {
+	switch {
+	case n.Spec.Multicast:
+		return MulticastLevel
+	case len(n.Subnets) > len(n.Families()):
+		return SubnetsLevel
+	}
+	return 0
 }
 
 func isSet[T comparable](v T) bool {

@@ -88,6 +88,7 @@ type NetworkSpec struct {
 	IPv6       bool // has an IPv6 subnet, too
 	IPAM       []IPAMConfig
 	Encrypted  bool // by WireGuard, between nodes
+	Multicast  bool `json:",omitempty"` // multicast and broadcast reach other nodes
 }
 
 // IPAMConfig requests one subnet. A zero Subnet stands for any free one in the cluster's pools.
@@ -104,7 +105,7 @@ type Network struct {
 	Meta    Meta
 	Spec    NetworkSpec
 	VNI     VNI      // 0 until allocated
-	Subnets []Subnet // empty until allocated; at most one of each family
+	Subnets []Subnet // empty until allocated; those of IPv4 first
 	// Conf is the configuration of a driver with its own address management, from the time when the network was
 	// created. For a cni network, it is the JSON list of plugins, and there are no Subnets. It is empty for other
 	// drivers.
@@ -119,6 +120,51 @@ type Subnet struct {
 	Gateway netip.Addr // zero for internal networks
 	Range   netip.Prefix
 	Aux     map[string]netip.Addr
+	// Adding means that the nodes are still learning the subnet. Removing means that it goes when its last address is
+	// free and has rested.
+	Adding, Removing bool `json:",omitempty"`
+}
+
+// Open reports whether the subnet gives out addresses.
+func (s Subnet) Open() bool { return !s.Adding && !s.Removing }
+
+// SubnetChange asks for other subnets of a network.
+type SubnetChange struct {
+	Add         []IPAMConfig // a zero Subnet stands for a free one of IPv4
+	AddFreeIPv6 uint32       // number of free IPv6 subnets to add
+	Remove      []netip.Prefix
+}
+
+// SubnetOf returns the subnet that contains an address.
+func (n Network) SubnetOf(a netip.Addr) (Subnet, bool) {
+	for _, sub := range n.Subnets {
+		if sub.Prefix.Contains(a) {
+			return sub, true
+		}
+	}
+	return Subnet{}, false
+}
+
+// SubnetsBeside returns the subnets that contain none of a member's addresses. They are on its link all the same.
+func (n Network) SubnetsBeside(addrs []netip.Prefix) (out []netip.Prefix) {
+	for _, sub := range n.Subnets {
+		ofFamily := func(p netip.Prefix) bool { return p.Addr().Is6() == sub.Prefix.Addr().Is6() }
+		if i := slices.IndexFunc(addrs, ofFamily); i >= 0 && !sub.Prefix.Contains(addrs[i].Addr()) {
+			out = append(out, sub.Prefix)
+		}
+	}
+	return out
+}
+
+// Families returns false for IPv4 and true for IPv6, if the network has such a subnet. A member has one address of
+// each.
+func (n Network) Families() (is6 []bool) {
+	for _, sub := range n.Subnets {
+		if six := sub.Prefix.Addr().Is6(); !slices.Contains(is6, six) {
+			is6 = append(is6, six)
+		}
+	}
+	return is6
 }
 
 // Allocated reports whether the network has its VNI, and its subnets if its driver needs some.
@@ -152,8 +198,16 @@ func (n Network) String() string {
 	if n.Encrypted {
 		s += " encrypted"
 	}
+	if n.Spec.Multicast {
+		s += " multicast"
+	}
 	for _, sub := range n.Subnets {
 		s += " subnet=" + sub.Prefix.String()
+		if sub.Adding {
+			s += " (adding)"
+		} else if sub.Removing {
+			s += " (removing)"
+		}
 		if sub.Gateway.IsValid() {
 			s += " gateway=" + sub.Gateway.String()
 		}

@@ -12,6 +12,8 @@ import (
 const (
 	OptionVNI = "vni"
 	OptionMTU = "mtu"
+	// OptionMulticast is another way to set NetworkSpec.Multicast.
+	OptionMulticast = "multicast"
 )
 
 // Validate checks the spec without knowledge of other objects. It accepts only the overlay driver, because managers
@@ -32,6 +34,9 @@ func (s NetworkSpec) Validate() error {
 	}
 	if s.Ingress && (s.Internal || s.Attachable) {
 		return errors.New("an ingress network carries the routing mesh alone: it is neither internal nor attachable")
+	}
+	if s.Ingress && s.Multicast {
+		return errors.New("an ingress network carries the routing mesh alone: give multicast to another network")
 	}
 	if err := s.validateOptions(); err != nil {
 		return err
@@ -76,24 +81,31 @@ func (s NetworkSpec) WantedVNI() (VNI, error) {
 }
 
 func (s NetworkSpec) validateIPAM() error {
-	var four, six int
 	for _, c := range s.IPAM {
 		if err := c.Validate(); err != nil {
 			return err
 		}
-		if c.Subnet.IsValid() && c.Subnet.Addr().Is6() {
-			six++
-		} else {
-			four++
+	}
+	for i, c := range s.IPAM {
+		if c.Subnet.Addr().Is6() && !s.IPv6 {
+			return &FieldError{"ipv6", "an IPv6 subnet needs a network with IPv6"}
+		}
+		for _, o := range s.IPAM[:i] {
+			switch {
+			case o.Subnet.Addr().Is6() != c.Subnet.Addr().Is6():
+			case !o.Subnet.IsValid() || !c.Subnet.IsValid():
+				return &FieldError{"subnet", "of several IPv4 subnets, each must be named"}
+			case o.Subnet.Overlaps(c.Subnet):
+				return fmt.Errorf("subnet %s overlaps subnet %s: choose another", c.Subnet, o.Subnet)
+			}
 		}
 	}
-	switch {
-	case four > 1 || six > 1:
-		return errors.New("a network has at most one subnet of each family: make a second network for the other")
-	case six > 0 && !s.IPv6:
-		return &FieldError{"ipv6", "an IPv6 subnet needs a network with IPv6"}
-	}
 	return nil
+}
+
+// SeveralSubnets reports whether the spec requests more than one subnet of a family.
+func (s NetworkSpec) SeveralSubnets() bool {
+	return len(s.IPAM) > 2 || len(s.IPAM) == 2 && s.IPAM[0].Subnet.Addr().Is6() == s.IPAM[1].Subnet.Addr().Is6()
 }
 
 // Validate checks the request without knowledge of other networks.

@@ -42,6 +42,9 @@ Like docker network connect, but without --link, --link-local-ip and --driver-op
 				return err
 			}
 			_, err = local.ConnectNetwork(cmd.Context(), &pb.ConnectNetworkRequest{Sandbox: args[1], Attachment: wire.NetworkAttachmentToProto(at)})
+			if err == nil {
+				a.notes(a.ops().FullNetworksOf(cmd.Context(), local, []swarmnet.NetworkAttachment{at}))
+			}
 			return err
 		}}
 	cmd.Flags().StringVar(&ip, "ip", "", "fixed IPv4 address")

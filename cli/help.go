@@ -295,6 +295,7 @@ Like docker service logs.`,
 	"network create": {example: `  swarmnet network create mynet
   swarmnet network create -d overlay --attachable app
   swarmnet network create -d overlay --encrypted payments
+  swarmnet network create -d overlay --multicast discovery
   swarmnet network create --subnet 10.20.0.0/24 --ip-range 10.20.0.128/25 back`},
 	"network inspect": {example: `  swarmnet network inspect --pretty -v app
   swarmnet network inspect --format '{{range .Holders}}{{.Address}} {{.Name}}{{"\n"}}{{end}}' mynet`},

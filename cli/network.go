@@ -22,7 +22,8 @@ import (
 
 func (a *app) networkCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "network", Short: "Manage networks, of this node and of the cluster"})
-	cmd.AddCommand(a.networkCreateCmd(), a.networkLsCmd(), a.networkInspectCmd(), a.networkRmCmd(), a.networkPruneCmd(), a.networkConnectCmd(), a.networkDisconnectCmd())
+	cmd.AddCommand(a.networkCreateCmd(), a.networkLsCmd(), a.networkInspectCmd(), a.networkUpdateCmd(), a.networkRmCmd(),
+		a.networkPruneCmd(), a.networkConnectCmd(), a.networkDisconnectCmd())
 	return cmd
 }
 
@@ -69,6 +70,9 @@ docker's names of options.`,
 			if s.Encrypted && s.Driver != swarmnet.DriverOverlay {
 				return usagef("--encrypted goes with -d overlay: only traffic between nodes is encrypted")
 			}
+			if s.Multicast && s.Driver != swarmnet.DriverOverlay {
+				return usagef("--multicast goes with -d overlay: within one node, multicast always works")
+			}
 			if !cmd.Flags().Changed("ipv6") {
 				s.IPv6 = a.ops().NeedsIPv6(cmd.Context(), s)
 			}
@@ -85,10 +89,11 @@ docker's names of options.`,
 	f.BoolVar(&s.Internal, "internal", false, "without access to other networks")
 	f.BoolVar(&s.Attachable, "attachable", false, "overlay: sandboxes that belong to no service may join")
 	f.BoolVar(&s.Encrypted, "encrypted", false, "overlay: encrypt the traffic between nodes with WireGuard")
+	f.BoolVar(&s.Multicast, "multicast", false, "overlay: multicast and broadcast reach the members on all nodes")
 	f.BoolVar(&s.Ingress, "ingress", false, "overlay: use this network for ports in ingress mode")
 	f.BoolVar(&ipv4, "ipv4", true, "add an IPv4 subnet; =false is refused")
 	f.BoolVar(&s.IPv6, "ipv6", false, "add an IPv6 subnet: that of --subnet, or one of unique local addresses")
-	f.StringArrayVar(&subnets, "subnet", nil, "ADDRESS/LENGTH; repeatable, one IPv4 and one IPv6 subnet")
+	f.StringArrayVar(&subnets, "subnet", nil, "ADDRESS/LENGTH; repeatable; several of one family only for an overlay")
 	f.StringArrayVar(&gateways, "gateway", nil, "gateway address, within one of the subnets")
 	f.StringArrayVar(&ranges, "ip-range", nil, "part of a subnet to allocate addresses from")
 	f.StringArrayVar(&aux, "aux-address", nil, "NAME=ADDRESS that is never allocated")

@@ -23,7 +23,8 @@ func (a *app) networkInspectCmd() *cobra.Command {
 Like docker network inspect, with swarmnet's own fields beside docker's:
   - Containers has the sandboxes and tasks of this node that are on the network.
   - Holders has the owner of each allocated address.
-  - Warnings names the nodes with a route to addresses of the network, and the cure.
+  - Warnings names the nodes with a route to addresses of the network, and the cure. It also tells
+    of a network that is nearly full, and who has addresses in a subnet that is being removed.
 Services, Endpoints, Holders and Peers of a cluster's network are null without -v.`
 	addVerbose(cmd, &verbose)
 	return cmd

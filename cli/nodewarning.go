@@ -32,7 +32,25 @@ func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
 	for _, line := range pathWarnings(nodes) {
 		fmt.Fprintf(a.stderr, "Warning: %s: run `swarmnet doctor` there\n", line)
 	}
+	a.warnOfFullIngress(ctx, nodes)
 	return nodes, err
+}
+
+// warnOfFullIngress names the nodes that get no address of the ingress network, because it is full.
+func (a *app) warnOfFullIngress(ctx context.Context, nodes []nodeInfo) {
+	var without []string
+	for _, n := range nodes {
+		if len(n.Ingress) == 0 && n.Description.VTEP.IsValid() {
+			without = append(without, strconv.Quote(n.Name()))
+		}
+	}
+	if len(without) == 0 || len(without) == len(nodes) { // the cluster may have no ingress network
+		return
+	}
+	for _, full := range a.ops().FullNetworks(ctx, func(n swarmnet.Network) bool { return n.Spec.Ingress }) {
+		fmt.Fprintf(a.stderr, "Warning: there is no routing mesh on %s, because %s\n",
+			strings.Join(without, ", "), printable(full))
+	}
 }
 
 // pathWarnings names the nodes whose data path reaches too few others. If there is none, it names single broken paths.

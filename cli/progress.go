@@ -47,6 +47,9 @@ func (w *waitFlags) add(cmd *cobra.Command) {
 
 // wait shows the progress of a service until it has converged. changed is the service as the command left it.
 func (a *app) wait(ctx context.Context, w waitFlags, changed ops.Change) error {
+	if !w.quiet {
+		defer a.noteFullNetworks(ctx, changed)
+	}
 	if w.detach {
 		return nil
 	}

@@ -132,6 +132,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if err != nil {
 		return cid.discard(err)
 	}
+	a.notes(a.ops().FullNetworksOf(ctx, local, spec.Networks))
 	if in.PublishAll && len(in.Expose) == 0 {
 		fmt.Fprintln(a.stderr, "note: -P publishes the ports of --expose, and none is given")
 	}

@@ -102,6 +102,11 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 		Detach: f.detach, Verify: f.verify, Live: board.live,
 		Begin: board.begin, Show: board.show, End: board.end, Note: board.note,
 	})
+	if !f.quiet {
+		for _, warning := range plan.FullNetworks(ctx) {
+			board.note(warning)
+		}
+	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return exitError{errors.New("interrupted: what is stored goes on, and the next deploy does the rest"), 130}

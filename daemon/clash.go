@@ -29,24 +29,33 @@ func clashes(set swarmnet.AssignmentSet, running RunningFacts) ([]ipam.Clash, in
 	return ipam.Clashes(networks, slices.Values(append(nodes, self))), len(networks), nil
 }
 
-// ingressUse counts the IPv4 addresses that nodes and tasks hold on the ingress network.
-func ingressUse(set swarmnet.AssignmentSet) doctor.Use {
-	ingress, ok := set.IngressNetwork()
-	if !ok {
-		return doctor.Use{}
-	}
-	var held []netip.Addr
-	hold := func(addrs []netip.Prefix) {
+// addressUse counts the addresses that nodes, services and tasks hold on the cluster's networks that this node knows.
+func addressUse(set swarmnet.AssignmentSet) (ingress doctor.Use, others map[string]ipam.Room) {
+	held := map[swarmnet.NetworkID][]netip.Addr{}
+	hold := func(n swarmnet.NetworkID, addrs []netip.Prefix) {
 		for _, p := range addrs {
-			held = append(held, p.Addr())
+			held[n] = append(held[n], p.Addr())
 		}
 	}
+	mesh, _ := set.IngressNetwork()
 	for _, n := range set.Nodes {
-		hold(n.Ingress)
+		hold(mesh.ID, n.Ingress)
 	}
-	for _, e := range set.Endpoints { // those of other networks lie in other subnets
-		hold(e.Addrs)
+	for _, e := range set.Endpoints {
+		hold(e.Network, e.Addrs)
 	}
-	used, free := ipam.Usage(ingress.Subnets[0], held)
-	return doctor.Use{Used: int(used), Limit: int(min(used+free, math.MaxInt32))}
+	for _, s := range set.Services {
+		for _, v := range s.VIPs {
+			held[v.Network] = append(held[v.Network], v.Addr)
+		}
+	}
+	others = map[string]ipam.Room{}
+	for _, n := range set.Networks {
+		if room := ipam.RoomAmong(n, held[n.ID]); n.Spec.Ingress {
+			ingress = doctor.Use{Used: int(room.Used), Limit: int(min(room.Used+room.Free, math.MaxInt32))}
+		} else if n.Spec.Driver == swarmnet.DriverOverlay {
+			others[n.Spec.Name] = room
+		}
+	}
+	return ingress, others
 }

@@ -116,7 +116,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 			unseen = append(unseen, doctor.Finding{Check: "subnets", Found: "cannot be looked at: " + err.Error()})
 		}
 	}
-	f.Capacity.Ingress = ingressUse(set)
+	f.Capacity.Ingress, f.Rooms = addressUse(set)
 	addBalancer(&f, running.Balancer)
 	f.Skipped = append(f.Skipped, unseen...)
 	return append(doctor.Examine(f), natFindings(rec.Addresses, local, f.Nodes)...)

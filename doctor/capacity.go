@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -18,7 +20,7 @@ type Capacity struct {
 	PIDs, Threads Use
 	// BridgePorts are the ports of the fullest bridge in the fabric.
 	BridgePorts Use
-	// Ingress are the IPv4 addresses of the ingress network. Each node needs one.
+	// Ingress are the addresses of the ingress network. Each node needs one.
 	Ingress Use
 	// ReceiveBuffer is net.core.rmem_max in octets, or 0 if it is unknown.
 	ReceiveBuffer int
@@ -57,8 +59,7 @@ func capacity(f Facts) (out []Finding) {
 		{c.BridgePorts, "ports of a bridge", "no further sandbox of this node joins that network",
 			"the limit is fixed: use more nodes or more networks"},
 		{c.Ingress, "addresses of the network ingress", "a further node takes no part in the routing mesh",
-			"while no port is published, `swarmnet network rm ingress` and " +
-				"`swarmnet network create -d overlay --ingress --subnet 10.255.0.0/20 ingress`"},
+			"add a subnet with `swarmnet network update --subnet-add auto ingress`"},
 	} {
 		found := fmt.Sprintf("%d of %d %s", l.Used, l.Limit, l.what)
 		switch {
@@ -67,6 +68,11 @@ func capacity(f Facts) (out []Finding) {
 			out = append(out, Finding{"capacity", Note, found + " are in use: at the limit, " + l.then, l.cure})
 		default:
 			fine = append(fine, found)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Rooms)) {
+		if r := f.Rooms[name]; r.NearlyFull() {
+			out = append(out, Finding{"capacity", Note, r.Describe(name) + ": at the limit, new tasks wait", r.Cure(name)})
 		}
 	}
 	nodes := len(f.Nodes)

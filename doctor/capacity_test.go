@@ -3,6 +3,8 @@ package doctor
 import (
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/ipam"
 )
 
 func TestLimitsAreNamedBeforeTheyAreReached(t *testing.T) {
@@ -15,7 +17,8 @@ func TestLimitsAreNamedBeforeTheyAreReached(t *testing.T) {
 		"kernel.pid_max=4194304":             {Capacity: Capacity{PIDs: Use{1900000, 2000000}}},
 		"kernel.threads-max=4000":            {Capacity: Capacity{Threads: near}},
 		"more nodes or more networks":        {Capacity: Capacity{BridgePorts: near}},
-		"--ingress --subnet":                 {Capacity: Capacity{Ingress: near}},
+		"--subnet-add auto ingress":          {Capacity: Capacity{Ingress: near}},
+		"--subnet-add auto6 app":             {Rooms: map[string]ipam.Room{"app": {Used: 9, Free: 1, IPv6: true}}},
 		"nf_conntrack_max=503496":            {Nodes: nodes, Conntrack: Conntrack{Limit: 65536}},
 		"net.core.rmem_max=2097152":          {Nodes: nodes, Capacity: Capacity{ReceiveBuffer: 212992}},
 	} {

@@ -42,6 +42,8 @@ type Facts struct {
 	Neighbours Neighbours
 	Conntrack  Conntrack
 	Capacity   Capacity
+	// Rooms has the overlay networks that the node knows, by name, except for the ingress network.
+	Rooms map[string]ipam.Room
 	// Member is set if the node is in a cluster.
 	Member bool
 	// Removed is the message about the cluster that has removed this node. It is empty if there is none, or if the node

@@ -72,6 +72,7 @@ var all = []Driver{
 		Options: []Option{
 			{Name: swarmnet.OptionVNI, Help: "VXLAN identifier (default: chosen)"},
 			{Name: swarmnet.OptionEncrypted, Help: "the same as --encrypted; needs no value"},
+			{Name: swarmnet.OptionMulticast, Help: "the same as --multicast; needs no value"},
 			mtu,
 		},
 	},

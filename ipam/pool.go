@@ -25,22 +25,23 @@ func ULA(seed ...string) swarmnet.AddrPool {
 }
 
 // Wishes returns the requested properties of a network's subnets, IPv4 first. Every network has an IPv4 subnet, and
-// an IPv6 subnet if the spec asks for IPv6. If the spec has no properties for a family, its entry is empty.
+// an IPv6 subnet if the spec asks for IPv6. If the spec names no subnet of a family, that has one empty entry.
 func Wishes(spec swarmnet.NetworkSpec) []swarmnet.IPAMConfig {
-	out := []swarmnet.IPAMConfig{{}}
-	if spec.IPv6 {
-		out = append(out, swarmnet.IPAMConfig{})
-	}
-	for _, c := range spec.IPAM {
-		switch {
-		case !c.Subnet.IsValid():
-		case c.Subnet.Addr().Is4():
-			out[0] = c
-		case spec.IPv6:
-			out[1] = c
+	of := func(is6 bool) (out []swarmnet.IPAMConfig) {
+		for _, c := range spec.IPAM {
+			if c.Subnet.IsValid() && c.Subnet.Addr().Is6() == is6 {
+				out = append(out, c)
+			}
 		}
+		if len(out) == 0 {
+			return []swarmnet.IPAMConfig{{}}
+		}
+		return out
 	}
-	return out
+	if spec.IPv6 {
+		return append(of(false), of(true)...)
+	}
+	return of(false)
 }
 
 // NextSubnet returns the lowest free subnet of the first pool that has one. Free means that it overlaps none of used.

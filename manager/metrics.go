@@ -1,15 +1,12 @@
 package manager
 
 import (
-	"math"
-	"net/netip"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/metrics"
-	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
@@ -134,18 +131,9 @@ func collectNetworks(s *metrics.Scrape, v *state.State) {
 		if len(n.Subnets) == 0 {
 			continue
 		}
-		var held []netip.Addr
-		for a := range v.Addresses(n.ID) {
-			held = append(held, a)
-		}
-		used, free := 0.0, math.Inf(1)
-		for _, sub := range n.Subnets {
-			if u, f := ipam.Usage(sub, held); f < free {
-				used, free = u, f
-			}
-		}
-		s.Add(metrics.NetworkAddresses, used, n.Spec.Name, "used")
-		s.Add(metrics.NetworkAddresses, free, n.Spec.Name, "free")
+		room := v.Room(n)
+		s.Add(metrics.NetworkAddresses, room.Used, n.Spec.Name, "used")
+		s.Add(metrics.NetworkAddresses, room.Free, n.Spec.Name, "free")
 	}
 }
 

@@ -107,10 +107,11 @@ func leastMTU(set swarmnet.AssignmentSet, own, path int) int {
 
 func computeNetwork(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmnet.PeerEndpoint, mtu int) Network {
 	out := Network{ID: n.ID, VNI: n.VNI, MTU: lowered(n, mtu), Ingress: n.Spec.Ingress, MAC: swarmnet.GatewayMAC(n.VNI)}
-	out.Encrypted = n.Encrypted
+	out.Encrypted, out.Multicast = n.Encrypted, n.Spec.Multicast
 	self := set.Nodes[set.Self]
 	if n.Spec.Ingress {
 		out.MAC, out.Addrs = self.IngressMAC(), self.Ingress
+		out.Subnets = n.SubnetsBeside(self.Ingress)
 		for id, peer := range set.Nodes {
 			if id != set.Self && len(peer.Ingress) > 0 && reachable(self, peer) {
 				out.Remotes = append(out.Remotes, Remote{MAC: peer.IngressMAC(), Addrs: hosts(peer.Ingress), VTEP: VTEPOn(n, peer), Node: true})

@@ -50,11 +50,15 @@ type Network struct {
 	Ingress bool
 	// Encrypted is set if the VXLAN packets pass the tunnel. The VTEPs are then addresses inside it.
 	Encrypted bool
+	// Multicast is set if multicast and broadcast go to every node of Remotes.
+	Multicast bool
 	// MAC of the bridge: the gateway MAC of the network, or on the ingress network that of this node.
 	MAC swarmnet.MAC
 	// Addrs are the addresses of the bridge: the gateways, or on the ingress network the addresses of this node. An
 	// internal network has none.
 	Addrs []netip.Prefix
+	// Subnets are those of the ingress network in which this node has no address.
+	Subnets []netip.Prefix
 	// Remotes are the endpoints on other nodes, ordered by MAC. They become FDB and neighbour entries.
 	Remotes []Remote
 	// Locals are the endpoints on this node, ordered by MAC. They become neighbour entries of the bridge.

@@ -17,7 +17,7 @@ const (
 	KindDevices   Kind = iota // the bridge of a network and, unless it is node-local, its VXLAN device
 	KindAddr                  // an address of the bridge
 	KindRoute                 // the route to a subnet of the bridge
-	KindFDB                   // the VTEP of a MAC
+	KindFDB                   // the VTEP of a MAC; for the zero MAC, one of the VTEPs that get multicast
 	KindPort                  // a MAC behind the VXLAN device, so that the bridge does not flood its packets to the sandboxes
 	KindProxy                 // the VXLAN device's reply to ARP requests and neighbour solicitations
 	KindNeighbour             // a neighbour entry of the fabric itself on the bridge
@@ -39,6 +39,9 @@ type Object struct {
 	Port uint16     // KindDevices
 	// Encrypted is set for KindDevices if the socket of the VXLAN device is behind the tunnel.
 	Encrypted bool
+	// Multicast is set for KindDevices if the bridge does not send frames for unknown MACs to the VXLAN device. They
+	// would go to every node.
+	Multicast bool
 }
 
 // key returns the fields that identify the object.
@@ -46,6 +49,9 @@ func (o Object) key() Object {
 	k := Object{Kind: o.Kind, VNI: o.VNI, Prefix: o.Prefix, Addr: o.Addr}
 	if o.Kind == KindFDB || o.Kind == KindPort {
 		k.MAC = o.MAC
+	}
+	if o.Kind == KindFDB && o.MAC.IsZero() {
+		k.VTEP = o.VTEP
 	}
 	return k
 }
@@ -57,8 +63,12 @@ func (o Object) String() string {
 		if o.VNI.Local() {
 			return fmt.Sprintf("link %s address %s mtu %d", BridgeName(o.VNI), o.MAC, o.MTU)
 		}
+		master := BridgeName(o.VNI)
+		if o.Multicast {
+			master += " flood off"
+		}
 		return fmt.Sprintf("link %s address %s mtu %d; link %s vxlan id %s local %s dstport %d nolearning proxy master %s",
-			BridgeName(o.VNI), o.MAC, o.MTU, VXLANName(o.VNI), o.VNI, o.VTEP, o.Port, BridgeName(o.VNI))
+			BridgeName(o.VNI), o.MAC, o.MTU, VXLANName(o.VNI), o.VNI, o.VTEP, o.Port, master)
 	case KindAddr:
 		return fmt.Sprintf("addr %s dev %s", o.Prefix, BridgeName(o.VNI))
 	case KindRoute:
@@ -79,7 +89,7 @@ func (o Object) String() string {
 func (d Desired) Objects() []Object {
 	var out []Object
 	for _, n := range d.Networks {
-		devices := Object{Kind: KindDevices, VNI: n.VNI, MAC: n.MAC, MTU: n.MTU}
+		devices := Object{Kind: KindDevices, VNI: n.VNI, MAC: n.MAC, MTU: n.MTU, Multicast: n.Multicast}
 		if !n.VNI.Local() {
 			devices.VTEP, devices.Port = d.VTEP, d.Port
 		}
@@ -98,6 +108,10 @@ func (d Desired) Objects() []Object {
 				out = append(out, Object{Kind: KindHostRoute, Prefix: p.Masked()})
 			}
 		}
+		for _, p := range n.Subnets {
+			out = append(out, Object{Kind: KindRoute, VNI: n.VNI, Prefix: p})
+		}
+		out = append(out, floodEntries(n, devices.VTEP)...)
 		for _, r := range n.Remotes {
 			out = append(out, Object{Kind: KindFDB, VNI: n.VNI, MAC: r.MAC, VTEP: r.VTEP}, Object{Kind: KindPort, VNI: n.VNI, MAC: r.MAC})
 			for _, a := range r.Addrs {
@@ -127,6 +141,22 @@ func (d Desired) Objects() []Object {
 		}
 	}
 	slices.SortStableFunc(out, func(a, b Object) int { return cmp.Compare(a.Kind, b.Kind) })
+	return out
+}
+
+// floodEntries returns an entry for each other node with a member, if the network has multicast. A node that is gone
+// may have had this node's VTEP, and an entry for that would deliver everything twice.
+func floodEntries(n Network, self netip.Addr) (out []Object) {
+	if !n.Multicast {
+		return nil
+	}
+	seen := map[netip.Addr]bool{self: true}
+	for _, r := range n.Remotes {
+		if !seen[r.VTEP] {
+			seen[r.VTEP] = true
+			out = append(out, Object{Kind: KindFDB, VNI: n.VNI, VTEP: r.VTEP})
+		}
+	}
 	return out
 }
 

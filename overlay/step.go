@@ -3,6 +3,7 @@ package overlay
 import (
 	"bytes"
 	"cmp"
+	"net/netip"
 	"reflect"
 	"slices"
 
@@ -50,12 +51,29 @@ func stepNetwork(a, b Network) (was, is Network, ok bool) {
 	differing := map[swarmnet.MAC]bool{} // while an address moves, it may be in both lists
 	differ(differing, a.Remotes, b.Remotes, remoteMAC, Remote.equal)
 	differ(differing, a.Locals, b.Locals, localMAC, Neighbour.equal)
+	if a.Multicast && len(differing) > 0 {
+		addWitnesses(differing, a.Remotes, b.Remotes)
+	}
 	a.Remotes, b.Remotes = only(differing, a.Remotes, remoteMAC), only(differing, b.Remotes, remoteMAC)
 	a.Locals, b.Locals = only(differing, a.Locals, localMAC), only(differing, b.Locals, localMAC)
 	if !sameButEndpoints(a, b) || slices.ContainsFunc(a.Remotes, isNode) || slices.ContainsFunc(b.Remotes, isNode) {
 		return a, b, false
 	}
 	return a, b, true
+}
+
+// addWitnesses adds an unchanged endpoint of each node that has a differing one. The node then keeps its entry for
+// multicast, which only comes with its first endpoint and goes with its last.
+func addWitnesses(differing map[swarmnet.MAC]bool, a, b []Remote) {
+	wanted := map[netip.Addr]bool{}
+	for _, r := range slices.Concat(only(differing, a, remoteMAC), only(differing, b, remoteMAC)) {
+		wanted[r.VTEP] = true
+	}
+	for _, r := range a {
+		if wanted[r.VTEP] && !differing[r.MAC] {
+			differing[r.MAC], wanted[r.VTEP] = true, false
+		}
+	}
 }
 
 func byVNI(a, b Network) int { return cmp.Compare(a.VNI, b.VNI) }

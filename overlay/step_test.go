@@ -15,7 +15,11 @@ import (
 // TestStepIsTheWholeDifference checks that what Step removes does not change the Diff.
 func TestStepIsTheWholeDifference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
+		multicast := rapid.Bool().Draw(t, "multicast")
 		draw := func(label string, set swarmnet.AssignmentSet) Desired {
+			app := set.Networks["app"]
+			app.Spec.Multicast = multicast
+			set.Networks["app"] = app
 			set.Endpoints = maps.Clone(set.Endpoints)
 			for i := range rapid.IntRange(0, 6).Draw(t, label) {
 				addr := netip.AddrFrom4([4]byte{10, 0, 1, byte(10 + 2*i + rapid.IntRange(0, 1).Draw(t, label+" addr"))}) // unique for each endpoint

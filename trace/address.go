@@ -11,6 +11,9 @@ import (
 // address traces the path to an address. It returns false if a step fails.
 func (t *tracer) address(a netip.Addr) bool {
 	a = a.Unmap()
+	if n, ok := t.groupNetwork(a); ok {
+		return t.group(a, n)
+	}
 	for _, n := range t.networks {
 		if s, ok := t.vipOn(n, a); ok {
 			return t.vip(a, s, n)
@@ -74,12 +77,7 @@ func (t *tracer) endpointAt(n swarmnet.NetworkID, a netip.Addr) (swarmnet.PeerEn
 }
 
 func (t *tracer) subnetOf(n swarmnet.NetworkID, a netip.Addr) (swarmnet.Subnet, bool) {
-	for _, sub := range t.set.Networks[n].Subnets {
-		if sub.Prefix.Contains(a) {
-			return sub, true
-		}
-	}
-	return swarmnet.Subnet{}, false
+	return t.set.Networks[n].SubnetOf(a)
 }
 
 // most is the maximum number of tasks of a service to test.

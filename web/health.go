@@ -2,10 +2,10 @@ package web
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ipam"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -130,12 +130,13 @@ func taskHealth(t swarmnet.Task, n swarmnet.Node) health {
 	return h
 }
 
-// checkPool reports a subnet of which more than 90 % are used.
-func (h *health) checkPool(subnet netip.Prefix, used, free float64) {
-	switch reason := fmt.Sprintf("%.0f of %.0f addresses in %s are used.", used, used+free, subnet); {
-	case free <= 0:
+// checkRoom reports a network that is nearly full.
+func (h *health) checkRoom(name string, r ipam.Room) {
+	reason := fmt.Sprintf("%.0f of %.0f addresses are used: %s.", r.Used, r.Used+r.Free, r.Cure(name))
+	switch {
+	case r.Free <= 0:
 		h.report(failed, "full", reason)
-	case used > 9*free:
+	case r.NearlyFull():
 		h.report(warning, "nearly full", reason)
 	}
 }

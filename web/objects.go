@@ -165,18 +165,23 @@ func (s *snapshot) heldAddrs() map[swarmnet.NetworkID][]netip.Addr {
 
 func networkOf(n swarmnet.Network, held []netip.Addr) object {
 	h, subnets := health{level: good, state: "ready"}, []object{}
-	if !n.Allocated() {
+	room := ipam.RoomAmong(n, held)
+	if n.Allocated() {
+		h.checkRoom(n.Spec.Name, room)
+	} else {
 		h.report(warning, "pending", "It has no subnet yet.")
 	}
 	for _, sub := range n.Subnets {
 		used, free := ipam.Usage(sub, held)
-		h.checkPool(sub.Prefix, used, free)
-		subnets = append(subnets, object{"prefix": sub.Prefix, "gateway": sub.Gateway, "used": used, "free": free})
+		subnets = append(subnets, object{
+			"prefix": sub.Prefix, "gateway": sub.Gateway, "used": used, "free": free,
+			"adding": sub.Adding, "removing": sub.Removing,
+		})
 	}
 	return h.addTo(object{
 		"name": n.Spec.Name, "driver": n.Spec.Driver, "vni": uint32(n.VNI), "subnets": subnets,
 		"ingress": n.Spec.Ingress, "internal": n.Spec.Internal, "attachable": n.Spec.Attachable,
-		"encrypted": n.Encrypted,
+		"encrypted": n.Encrypted, "multicast": n.Spec.Multicast, "used": room.Used, "free": room.Free,
 	})
 }
 

@@ -79,6 +79,10 @@ type Interface struct {
 	Addrs []netip.Prefix
 	MTU   int // octets; 0 is only valid with Parent and means the parent's MTU
 	VNI   swarmnet.VNI
+	// OnLink are the network's other subnets, in which the interface has no address.
+	OnLink []netip.Prefix
+	// Multicast is set if the network carries multicast and broadcast between nodes.
+	Multicast bool
 	// Isolated prevents connections to the other members of the network.
 	Isolated bool
 	// Parent is the host's device of a macvlan interface, and Mode its mode. Both are empty for other interfaces.
@@ -246,6 +250,7 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 				return sb, false
 			}
 			ifc.MTU, ifc.Isolated = fabric.Networks[at].MTU, fabric.Networks[at].Isolated
+			ifc.OnLink, ifc.Multicast = n.SubnetsBeside(ep.Addrs), n.Spec.Multicast
 		}
 		if !n.Allocated() || len(ep.Addrs) == 0 && !theirs {
 			return sb, false
@@ -261,7 +266,7 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 	return sb, true
 }
 
-// gateways returns the gateways of the network's subnets, or those from its driver. On the ingress network, it
+// gateways returns the gateways of the endpoint's subnets, or those from its driver. On the ingress network, it
 // returns this node's own addresses, because the fabric is the router there.
 func gateways(set swarmnet.AssignmentSet, n swarmnet.Network, ep swarmnet.PeerEndpoint) []netip.Addr {
 	if n.Conf != "" {
@@ -274,8 +279,8 @@ func gateways(set swarmnet.AssignmentSet, n swarmnet.Network, ep swarmnet.PeerEn
 		}
 		return out
 	}
-	for _, sub := range n.Subnets {
-		if sub.Gateway.IsValid() {
+	for _, p := range ep.Addrs {
+		if sub, _ := n.SubnetOf(p.Addr()); sub.Gateway.IsValid() {
 			out = append(out, sub.Gateway)
 		}
 	}

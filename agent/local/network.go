@@ -113,6 +113,11 @@ func normalise(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, driver.Driver, 
 		return spec, d, refuse(Invalid, "driver %s has one network on each node, which is predefined: use `--network %s`", d.Name, d.Name)
 	case spec.Encrypted:
 		return spec, d, refuse(Invalid, "an encrypted network spans a cluster: make it with --driver overlay")
+	case spec.Multicast:
+		return spec, d, refuse(Invalid, "--multicast is for overlay networks: within one node, multicast always works")
+	case spec.SeveralSubnets():
+		return spec, d, refuse(Invalid, "a %s network has at most one subnet of each family: "+
+			"make a second network, or use --driver overlay", d.Name)
 	case spec.Ingress || spec.Attachable:
 		return spec, d, refuse(Invalid, "an ingress or attachable network spans a cluster: make it with --driver overlay")
 	case d.Addresses == driver.Theirs && (len(spec.IPAM) > 0 || spec.IPv6 || spec.Internal):

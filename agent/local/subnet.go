@@ -28,7 +28,7 @@ func (s State) subnets(id swarmnet.NetworkID, spec swarmnet.NetworkSpec, d drive
 	outside := d.Addresses == driver.Named // its members are on the network of the parent, to which the host has a route
 	pools := append(slices.Clone(networkPools), ipam.ULA("network", string(id)))
 	var out []swarmnet.Subnet
-	for i, wish := range ipam.Wishes(spec) {
+	for i, wish := range ipam.Wishes(spec) { // one of each family
 		six, prefix := i == 1, wish.Subnet
 		switch {
 		case prefix.IsValid():

@@ -93,7 +93,8 @@ func (g *given) keepsMTU(i Interface, l nl.Link) bool {
 }
 
 // overrides reports whether the workload has decided against a missing route. It has if it has removed or replaced
-// this one or our earlier one to the destination, or has its own. have are our routes, and all those of the main table.
+// this one or our earlier one to the destination, has its own, or has set the interface down. have are our routes, and
+// all those of the main table.
 func (g *given) overrides(r nl.Route, links []nl.Link, have, all []nl.Route) bool {
 	if g == nil {
 		return false
@@ -103,5 +104,9 @@ func (g *given) overrides(r nl.Route, links []nl.Link, have, all []nl.Route) boo
 		return same(o) && slices.ContainsFunc(links, func(l nl.Link) bool { return l.Index == o.Index })
 	}
 	replaced := func(o nl.Route) bool { return same(o) && o.Metric == r.Metric && o.Dst.Bits() == 0 }
-	return slices.ContainsFunc(g.Routes, removed) || slices.ContainsFunc(all, replaced)
+	down := func(l nl.Link) bool {
+		_, known := g.Interfaces[l.Index]
+		return l.Index == r.Index && known && !l.Up
+	}
+	return slices.ContainsFunc(g.Routes, removed) || slices.ContainsFunc(all, replaced) || slices.ContainsFunc(links, down)
 }

@@ -4,6 +4,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"go4.org/netipx"
+	"golang.org/x/sys/unix"
+
 	"github.com/swarmnet/swarmnet/internal/nl"
 )
 
@@ -48,6 +51,7 @@ func wantRoutes(ifs []connected, adopted, tables bool) (routes []nl.Route, rules
 			routes = append(routes, r)
 		}
 	}
+	routes = append(routes, multicastRoutes(ifs)...)
 	if !tables {
 		return routes, nil
 	}
@@ -85,7 +89,35 @@ func (i connected) onLink(table int) []nl.Route {
 			out = append(out, nl.Route{Dst: p.Masked(), Index: i.index, Src: source(p), Table: table})
 		}
 	}
+	for _, p := range i.OnLink {
+		out = append(out, nl.Route{Dst: p, Index: i.index, Table: table})
+	}
 	return out
+}
+
+// multicastRoutes returns the routes for networks with multicast. Each accepts the broadcasts of all its subnets. One
+// of them gets the IPv4 multicast and broadcast of senders that name no interface: that with the default route, or else
+// the first.
+func multicastRoutes(ifs []connected) (out []nl.Route) {
+	chosen := 0
+	for _, i := range ifs {
+		if !i.Multicast {
+			continue
+		}
+		if chosen == 0 || len(i.DefaultVia) > 0 {
+			chosen = i.index
+		}
+		for _, p := range i.OnLink {
+			if last := netip.PrefixFrom(netipx.PrefixLastIP(p), 32); p.Addr().Is4() {
+				out = append(out, nl.Route{Dst: last, Index: i.index, Table: unix.RT_TABLE_LOCAL, Broadcast: true})
+			}
+		}
+	}
+	if chosen == 0 {
+		return nil
+	}
+	return append(out, nl.Route{Dst: netip.MustParsePrefix("224.0.0.0/4"), Index: chosen},
+		nl.Route{Dst: netip.MustParsePrefix("255.255.255.255/32"), Index: chosen})
 }
 
 // foreignRoutes returns the routes of an interface, except for default routes. Those on the link come first, because

@@ -38,6 +38,10 @@ type Interface struct {
 	MTU   int // octets; 0 is only valid with Macvlan and means the parent's MTU
 	// VNI is the network's VNI. The interface is connected to its bridge in the fabric.
 	VNI swarmnet.VNI
+	// OnLink are the network's other subnets, in which the interface has no address.
+	OnLink []netip.Prefix
+	// Multicast is set if the network carries multicast and broadcast between nodes.
+	Multicast bool
 	// Isolated isolates the port from other isolated ports of the bridge, so that members of the network cannot reach
 	// each other.
 	Isolated bool

@@ -3,6 +3,7 @@ package dockerview
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -87,7 +88,13 @@ func addresses(e swarmnet.Endpoint, networks Networks) Object {
 				return addr, bits, g
 			}
 		}
-		return addr, bits, networks.subnet(e.Network, is6).Gateway
+		first := func(s swarmnet.Subnet) bool { return s.Prefix.Addr().Is6() == is6 }
+		n := networks[e.Network]
+		sub, ok := n.SubnetOf(addr)
+		if i := slices.IndexFunc(n.Subnets, first); !ok && i >= 0 {
+			sub = n.Subnets[i]
+		}
+		return addr, bits, sub.Gateway
 	}
 	o := Object{"EndpointID": e.ID, "MacAddress": e.MAC}
 	o["IPAddress"], o["IPPrefixLen"], o["Gateway"] = family(false)

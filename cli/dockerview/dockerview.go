@@ -23,16 +23,6 @@ func (ns Networks) name(id swarmnet.NetworkID) string {
 	return string(id)
 }
 
-// subnet returns the IPv6 or IPv4 subnet of a network, or the zero Subnet.
-func (ns Networks) subnet(id swarmnet.NetworkID, is6 bool) swarmnet.Subnet {
-	for _, s := range ns[id].Subnets {
-		if s.Prefix.Addr().Is6() == is6 {
-			return s
-		}
-	}
-	return swarmnet.Subnet{}
-}
-
 func withMeta(m swarmnet.Meta, o Object) Object {
 	o["Version"], o["CreatedAt"], o["UpdatedAt"] = Object{"Index": m.Updated}, m.CreatedAt, m.UpdatedAt
 	return o

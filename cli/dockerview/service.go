@@ -12,8 +12,8 @@ import (
 func Service(s swarmnet.Service, status swarmnet.ServiceStatus, networks Networks) Object {
 	vips := each(s.VIPs, func(v swarmnet.VIP) Object {
 		bits := v.Addr.BitLen()
-		if subnet := networks.subnet(v.Network, v.Addr.Is6()).Prefix; subnet.IsValid() {
-			bits = subnet.Bits()
+		if sub, ok := networks[v.Network].SubnetOf(v.Addr); ok {
+			bits = sub.Prefix.Bits()
 		}
 		return Object{"NetworkID": v.Network, "Addr": netip.PrefixFrom(v.Addr, bits)}
 	})

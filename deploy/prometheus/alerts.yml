@@ -119,12 +119,12 @@ groups:
       - alert: SwarmnetNetworkNearlyFull
         expr: >-
           sum by (job, network) (swarmnet_network_addresses{state="used"})
-          / sum by (job, network) (swarmnet_network_addresses) > 0.9
+          / sum by (job, network) (swarmnet_network_addresses) >= 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The network {{ $labels.network }} has few free addresses."
-          description: "New tasks will wait for addresses. Move services to a network with a larger subnet."
+          description: "New tasks will wait for addresses. Add a subnet with swarmnet network update --subnet-add."
       - alert: SwarmnetLeaderFlapping
         expr: max by (job) (round(increase(swarmnet_raft_leader_changes_total[15m]))) > 3
         labels: {severity: warning}

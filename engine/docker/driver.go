@@ -177,7 +177,29 @@ func (d *driver) join(ctx context.Context, r request) (object, error) {
 			answer["GatewayIPv6"] = gateway
 		}
 	}
+	if routes := d.routesOnLink(j); len(routes) > 0 {
+		answer["StaticRoutes"] = routes
+	}
 	return answer, nil
+}
+
+// routesOnLink returns the routes to the other subnets of the network. The container needs them before it starts.
+func (d *driver) routesOnLink(j Join) (out []object) {
+	const connected = 1 // the engine's type of a route without a gateway
+	var addrs []netip.Prefix
+	for _, a := range j.Attachment.Addrs {
+		addrs = append(addrs, netip.PrefixFrom(a, a.BitLen()))
+	}
+	networks, _ := d.node.Networks()
+	for _, n := range networks {
+		if n.ID != j.Attachment.Network {
+			continue
+		}
+		for _, p := range n.SubnetsBeside(addrs) {
+			out = append(out, object{"Destination": p, "RouteType": connected})
+		}
+	}
+	return out
 }
 
 type portBinding struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
@@ -47,11 +48,16 @@ func (d *driver) requestAddress(ctx context.Context, r ipamRequest) (object, err
 			return nil, err
 		}
 	}
-	addr := ep.Addr(pool.Addr().Is6())
+	// The address may be in another subnet of the network, even in one that the engine does not know.
+	i := slices.IndexFunc(ep.Addrs, func(p netip.Prefix) bool { return p.Addr().Is6() == pool.Addr().Is6() })
+	if i < 0 {
+		d.node.Unreserve(ctx, ep)
+		return nil, fmt.Errorf("the network has no addresses like those of %s", pool)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.reserved[addr] = ep
-	return object{"Address": netip.PrefixFrom(addr, pool.Bits())}, nil
+	d.reserved[ep.Addrs[i].Addr()] = ep
+	return object{"Address": ep.Addrs[i]}, nil
 }
 
 // reservedWith returns the reservation that holds an address only because it has one of each family. The request for

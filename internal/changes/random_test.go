@@ -132,6 +132,9 @@ func (w *world) changeNetwork(i int) {
 	if n.Spec.Internal = w.IntN(4) == 0; w.IntN(4) == 0 {
 		n.Spec.Driver, n.VNI = swarmnet.DriverBridge, swarmnet.FirstLocalSwitch+n.VNI
 	}
+	if n.Spec.Multicast = !n.VNI.Local() && w.IntN(2) == 0; !n.VNI.Local() && w.IntN(2) == 0 {
+		n.Subnets = append(n.Subnets, swarmnet.Subnet{Prefix: address(100+i, 0), Gateway: address(100+i, 1).Addr()})
+	}
 	if w.set.Networks[n.ID] = n; w.IntN(3) == 0 {
 		delete(w.set.Networks, n.ID)
 	}

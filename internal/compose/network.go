@@ -121,6 +121,8 @@ func (b *builder) networkOptions(s *swarmnet.NetworkSpec, n *node) {
 		switch v := n.get(name); name {
 		case swarmnet.OptionEncrypted:
 			s.Encrypted = v.text == "" || b.truth(v)
+		case swarmnet.OptionMulticast:
+			s.Multicast = v.text == "" || b.truth(v)
 		case swarmnet.OptionMTU, "com.docker.network.driver.mtu":
 			s.Options[swarmnet.OptionMTU] = v.text
 		case swarmnet.OptionVNI, "com.docker.network.driver.overlay.vxlanid_list":

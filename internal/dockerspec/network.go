@@ -77,6 +77,9 @@ func NetworkOptions(n swarmnet.Network) map[string]string {
 			out[o.Docker] = text
 		}
 	}
+	if n.Spec.Multicast {
+		out[swarmnet.OptionMulticast] = ""
+	}
 	if n.VNI != 0 && !n.VNI.Local() {
 		out[vniOption] = n.VNI.String()
 	}

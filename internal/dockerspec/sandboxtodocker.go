@@ -126,7 +126,13 @@ func EndpointToDocker(e swarmnet.Endpoint, asked swarmnet.NetworkAttachment, n s
 			d.GlobalIPv6Address, d.GlobalIPv6PrefixLen = p.Addr(), p.Bits()
 		}
 	}
-	for _, g := range append(each(n.Subnets, func(s swarmnet.Subnet) netip.Addr { return s.Gateway }), e.Gateways...) {
+	gateway := func(s swarmnet.Subnet) netip.Addr {
+		if own := e.Addr(s.Prefix.Addr().Is6()); own.IsValid() && !s.Prefix.Contains(own) {
+			return netip.Addr{}
+		}
+		return s.Gateway
+	}
+	for _, g := range append(each(n.Subnets, gateway), e.Gateways...) {
 		if g.Is4() {
 			d.Gateway = g
 		} else if g.Is6() {

@@ -138,7 +138,7 @@ var Catalog = [...]Description{
 	ServiceBalancing: {"swarmnet_service_balancing_unmet_nodes", "gauge", "service affinity prefer balance",
 		"Nodes that do not balance a service as it asks. It is present only for services with a choice of balancing."},
 	NetworkAddresses: {"swarmnet_network_addresses", "gauge", "network state",
-		"Addresses for automatic allocation in a network's fullest subnet: free or used."},
+		"Addresses for automatic allocation in the subnets of a network's fuller family: free or used."},
 	processStart: {"process_start_time_seconds", "gauge", "",
 		"Time at which the daemon started."},
 	processCPU: {"process_cpu_seconds_total", "counter", "",

@@ -99,6 +99,9 @@ func appendNeigh(b []byte, n Neigh, typ, flags uint16, seq uint32) []byte {
 		nd[0] = unix.AF_INET6
 	case n.VTEP.IsValid():
 		nd[0], ntf, state = unix.AF_BRIDGE, unix.NTF_SELF, unix.NUD_PERMANENT|unix.NUD_NOARP
+		if n.MAC.IsZero() && typ == unix.RTM_NEWNEIGH { // it has a list of VTEPs, which the kernel refuses to replace
+			flags = flags&^unix.NLM_F_REPLACE | unix.NLM_F_APPEND
+		}
 	default: // in the bridge's FDB, for its port; NUD_NOARP is the state that `bridge fdb add … master static` sets
 		nd[0], ntf, state = unix.AF_BRIDGE, unix.NTF_MASTER, unix.NUD_NOARP
 	}

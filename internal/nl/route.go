@@ -24,6 +24,8 @@ type Route struct {
 	Src    netip.Addr   // preferred source; zero: the kernel chooses
 	Metric int          // the lowest takes precedence; 0 for IPv6 means the kernel's default, 1024
 	Local  bool         // packets to Dst are delivered locally
+	// Broadcast makes Dst a broadcast address of the link. Such a route belongs in the local table.
+	Broadcast bool `json:",omitempty"`
 }
 
 // Routes returns our routes in a table, for both families. Table 0 means the main table.
@@ -71,6 +73,7 @@ func parseRoute(b []byte) (r Route, cached bool) {
 		dst = netip.IPv6Unspecified()
 	}
 	r = Route{Table: int(b[4]), Local: b[7] == unix.RTN_LOCAL, Onlink: flags&unix.RTNH_F_ONLINK != 0}
+	r.Broadcast = b[7] == unix.RTN_BROADCAST
 	eachAttr(b[unix.SizeofRtMsg:], func(typ uint16, data []byte) {
 		addr, _ := netip.AddrFromSlice(data)
 		switch typ {
@@ -162,6 +165,8 @@ func toRoute(r Route) *netlink.Route {
 	switch {
 	case r.Via.IsValid():
 		out.Gw = r.Via.AsSlice()
+	case r.Broadcast:
+		out.Type, out.Scope = unix.RTN_BROADCAST, netlink.SCOPE_LINK
 	case r.Local:
 		out.Type, out.Scope = unix.RTN_LOCAL, netlink.SCOPE_HOST
 	default:
@@ -204,6 +209,8 @@ func (c *Conn) words(r Route) string {
 		out = "default"
 	case r.Local:
 		out = "local " + out
+	case r.Broadcast:
+		out = "broadcast " + out
 	}
 	if r.Via.IsValid() {
 		out += " via " + r.Via.String()

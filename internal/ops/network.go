@@ -42,7 +42,11 @@ func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id s
 	if err != nil {
 		return "", err
 	}
-	if s.Encrypted {
+	if s.Multicast {
+		err = CheckClusterLevel(ctx, control, swarmnet.MulticastLevel)
+	} else if s.SeveralSubnets() {
+		err = CheckClusterLevel(ctx, control, swarmnet.SubnetsLevel)
+	} else if s.Encrypted {
 		err = CheckClusterLevel(ctx, control, swarmnet.EncryptionLevel)
 	}
 	var n *pb.Network

@@ -83,6 +83,7 @@ func (c Client) InspectNetwork(ctx context.Context, n Network, verbose bool) (an
 	for _, c := range found {
 		info.Warnings = append(info.Warnings, c.String()+"; cure: "+c.Cure())
 	}
+	info.Warnings = slices.Concat(info.Warnings, n.NearlyFull(), n.Notes())
 	if !verbose {
 		return NetworkSummary{n.Network, n.Scope(), nil, nil, nil, info.Containers, info.Warnings, nil}, nil
 	}

@@ -19,8 +19,9 @@ import (
 // Network is a network of this node or of the cluster.
 type Network struct {
 	swarmnet.Network
-	Local bool
-	Used  bool // set only by MarkUsed
+	Local  bool
+	Used   bool              // set only by MarkUsed
+	status *pb.NetworkStatus // nil for a network of the node, and from older managers
 }
 
 // Scope returns "node" or "cluster".
@@ -65,7 +66,7 @@ func (c Client) Networks(ctx context.Context) (NetworkSet, error) {
 		if err != nil && status.Code(err) != codes.Unimplemented {
 			return set, err
 		}
-		if err := set.add(r.GetNetworks(), true); err != nil {
+		if err := set.add(r.GetNetworks(), true, nil); err != nil {
 			return set, err
 		}
 	}
@@ -73,9 +74,9 @@ func (c Client) Networks(ctx context.Context) (NetworkSet, error) {
 	if err != nil {
 		return set, err
 	}
-	list, err := ListNetworks(ctx, control)
+	list, statuses, err := ListNetworks(ctx, control)
 	if err == nil {
-		err = set.add(list, false)
+		err = set.add(list, false, statuses)
 	}
 	if err != nil && !c.InNoCluster(ctx, err) {
 		set.ClusterErr = err
@@ -84,13 +85,13 @@ func (c Client) Networks(ctx context.Context) (NetworkSet, error) {
 	return set, nil
 }
 
-func (s *NetworkSet) add(list []*pb.Network, local bool) error {
+func (s *NetworkSet) add(list []*pb.Network, local bool, statuses map[string]*pb.NetworkStatus) error {
 	for _, m := range list {
 		n, err := wire.NetworkFromProto(m)
 		if err != nil {
 			return err
 		}
-		s.All = append(s.All, Network{Network: n, Local: local})
+		s.All = append(s.All, Network{Network: n, Local: local, status: statuses[m.GetId()]})
 	}
 	return nil
 }

@@ -43,11 +43,16 @@ func ListNodes(ctx context.Context, c pb.ControlClient) (nodes []*pb.Node, manag
 }
 
 // ListNetworks returns the cluster's networks of all pages.
-func ListNetworks(ctx context.Context, c pb.ControlClient) ([]*pb.Network, error) {
-	return allPages(func(token string) ([]*pb.Network, string, error) {
+func ListNetworks(ctx context.Context, c pb.ControlClient) ([]*pb.Network, map[string]*pb.NetworkStatus, error) {
+	statuses := map[string]*pb.NetworkStatus{} // by id
+	list, err := allPages(func(token string) ([]*pb.Network, string, error) {
 		r, err := c.ListNetworks(ctx, &pb.ListNetworksRequest{PageSize: pageSize, PageToken: token})
+		for _, st := range r.GetStatuses() {
+			statuses[st.GetNetwork()] = st
+		}
 		return r.GetNetworks(), r.GetNextPageToken(), err
 	})
+	return list, statuses, err
 }
 
 // ListServices returns the services of all pages.

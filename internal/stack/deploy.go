@@ -40,6 +40,12 @@ func (p *Plan) Deploy(ctx context.Context, to Progress) error {
 			return explained("create network "+n.Name, err)
 		}
 	}
+	for _, g := range p.growing {
+		to.Begin(g.change())
+		if _, err := p.client.ChangeSubnets(ctx, g.network, swarmnet.SubnetChange{Add: g.add}); err != nil {
+			return explained("update network "+g.network.Spec.Name, err)
+		}
+	}
 	for _, s := range p.secrets {
 		to.Begin(s.Change)
 		stored, err := p.client.PutSecret(ctx, s.put)

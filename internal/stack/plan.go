@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -40,9 +39,10 @@ type Plan struct {
 	refusals compose.Problems
 
 	networks []swarmnet.NetworkSpec // to create
-	secrets  []secret               // to store
-	services []*service             // all of the files
-	surplus  objects                // to remove
+	growing  []growth
+	secrets  []secret   // to store
+	services []*service // all of the files
+	surplus  objects    // to remove
 
 	networkIDs map[swarmnet.NetworkID]swarmnet.NetworkID // by name, of those that exist
 	versions   map[secretName]swarmnet.SecretID          // the newest; empty if the deploy makes it
@@ -107,6 +107,9 @@ func (p *Plan) refuse(at compose.Place, format string, args ...any) {
 func (p *Plan) Changes() (out []Change) {
 	for _, n := range p.networks {
 		out = append(out, Change{Action: Creation, Kind: kindNetwork, Name: n.Name})
+	}
+	for _, g := range p.growing {
+		out = append(out, g.change())
 	}
 	for _, s := range p.secrets {
 		out = append(out, s.Change)
@@ -184,6 +187,7 @@ func (p *Plan) planNetworks() {
 		case has.Local || has.Spec.Name != name || Of(has.Spec.Labels) != p.stack.Name:
 			p.refuse(n.Place, notOurs, kindNetwork, has.Spec.Name)
 		default:
+			p.planSubnets(n, has)
 			if settings := otherSettings(n, has.Spec); len(settings) > 0 {
 				p.warn(n.Place, "network %s stays as it is, and so differs in %s: another name makes a new one",
 					name, strings.Join(settings, ", "))
@@ -197,20 +201,7 @@ func (p *Plan) planNetwork(n compose.Network) {
 	if !n.SaysIPv6 && p.options.NeedsIPv6 != nil {
 		n.Spec.IPv6 = p.options.NeedsIPv6(n.Spec)
 	}
-	for _, wanted := range n.Spec.IPAM {
-		for _, other := range p.cluster.networks {
-			overlaps := func(s swarmnet.Subnet) bool { return s.Prefix.Overlaps(wanted.Subnet) }
-			if !other.Local && slices.ContainsFunc(other.Subnets, overlaps) {
-				p.refuse(n.Place, "subnet %s overlaps network %s: choose another", wanted.Subnet, other.Spec.Name)
-			}
-		}
-		for _, other := range p.networks {
-			overlaps := func(c swarmnet.IPAMConfig) bool { return c.Subnet.Overlaps(wanted.Subnet) }
-			if slices.ContainsFunc(other.IPAM, overlaps) {
-				p.refuse(n.Place, "subnet %s overlaps network %s: choose another", wanted.Subnet, other.Name)
-			}
-		}
-	}
+	p.checkSubnets(n.Place, n.Spec.IPAM)
 	p.networks = append(p.networks, n.Spec)
 }
 
@@ -219,6 +210,7 @@ func otherSettings(n compose.Network, has swarmnet.NetworkSpec) (fields []string
 	if !n.SaysIPv6 {
 		n.Spec.IPv6 = has.IPv6
 	}
+	n.Spec.IPAM, has.IPAM = nil, nil // see planSubnets
 	for _, f := range differences(flatten(has), flatten(n.Spec)) {
 		fields = append(fields, f.Field)
 	}

@@ -18,60 +18,38 @@ func Run(d *state.Draft) time.Time { return Follow(agenda.Everything(d)) }
 // Follow is Run for what is on an agenda.
 func Follow(a *agenda.Agenda) time.Time {
 	d := a.Draft()
-	cluster, ok := d.View().Cluster()
-	if !ok {
+	if _, ok := d.View().Cluster(); !ok {
 		return time.Time{}
 	}
-	p := &planner{d: d, view: d.View().Shared(), cluster: cluster}
+	p := &planner{d: d, view: d.View().Shared()}
 	due := a.Once(agenda.AllocateNetworks, p.networks)
 	due = agenda.Earlier(due, a.Once(agenda.AllocateNodes, p.nodes))
 	due = agenda.Earlier(due, p.services(a.Pass(agenda.AllocateServices, nil)))
 	return agenda.Earlier(due, p.tasks(a.Pass(agenda.AllocateTasks, nil)))
 }
 
-// pools returns the address pools of the cluster. It adds the default pool for a family without one, because networks
-// may need addresses of both.
-func pools(c swarmnet.Cluster) []swarmnet.AddrPool {
-	out := slices.Clone(c.Spec.AddrPools)
-	has := func(is6 bool) bool {
-		return slices.ContainsFunc(c.Spec.AddrPools, func(p swarmnet.AddrPool) bool { return p.Base.Addr().Is6() == is6 })
-	}
-	if !has(false) {
-		out = append(out, swarmnet.DefaultClusterSpec().AddrPools...)
-	}
-	if !has(true) {
-		out = append(out, ipam.ULA("cluster", string(c.ID)))
-	}
-	return out
-}
-
 type planner struct {
-	d       *state.Draft
-	view    state.Shared
-	cluster swarmnet.Cluster
-	wait    *agenda.Wait // of the current look
-}
-
-// routes returns the routes that the nodes report.
-func (p *planner) routes() []netip.Prefix {
-	var out []netip.Prefix
-	for n := range p.view.Nodes() {
-		out = append(out, n.Description.Routes...)
-	}
-	return out
+	d    *state.Draft
+	view state.Shared
+	wait *agenda.Wait // of the current look
 }
 
 // networks allocates VNIs and subnets.
 func (p *planner) networks(w *agenda.Wait) {
+	p.wait = w
 	w.On(agenda.Networks)
 	var todo []swarmnet.Network
 	for n := range p.view.Networks() {
-		if !n.Allocated() {
+		if !n.Allocated() || slices.ContainsFunc(n.Subnets, func(sub swarmnet.Subnet) bool { return !sub.Open() }) {
 			todo = append(todo, *n)
 		}
 	}
 	slices.SortFunc(todo, func(a, b swarmnet.Network) int { return cmp.Compare(a.Meta.Created, b.Meta.Created) })
 	for _, n := range todo {
+		if n.Allocated() {
+			p.finishSubnets(n)
+			continue
+		}
 		w.On(agenda.Nodes) // their routes
 		vni, _ := n.Spec.WantedVNI()
 		if vni == 0 {
@@ -86,23 +64,58 @@ func (p *planner) networks(w *agenda.Wait) {
 	}
 }
 
-// subnets returns the subnets for a network: those that its spec names, and otherwise free ones that do not overlap
-// with the routes of the nodes. IPv4 is always included, IPv6 only if requested. Without an IPv6 pool, the cluster uses
-// its own unique local addresses.
+// subnets returns the subnets for a network: those that its spec names, and a free one for each other family.
 func (p *planner) subnets(n swarmnet.Network) ([]swarmnet.Subnet, bool) {
 	var out []swarmnet.Subnet
 	for i, wish := range ipam.Wishes(n.Spec) {
 		prefix := wish.Subnet
 		if !prefix.IsValid() {
-			used := slices.Collect(p.view.Subnets())
 			var ok bool
-			if prefix, ok = ipam.NextBeside(pools(p.cluster), i == 1, used, p.routes()); !ok {
+			if prefix, ok = p.d.View().FreeSubnet(i > 0); !ok {
 				return nil, false
 			}
 		}
 		out = append(out, ipam.Make(prefix, wish, n.Spec.Internal))
 	}
 	return out, true
+}
+
+// finishSubnets opens the subnets that the nodes have learnt, and drops the closed ones that are no longer used.
+func (p *planner) finishSubnets(n swarmnet.Network) {
+	var done []netip.Prefix
+	for _, sub := range n.Subnets {
+		if sub.Adding && p.learnt(n) || sub.Removing && p.unused(n, sub) {
+			done = append(done, sub.Prefix)
+		}
+	}
+	if len(done) > 0 {
+		p.d.Do(state.FinishSubnets{ID: n.ID, Version: n.Meta.Updated, Subnets: done})
+	}
+}
+
+// learnt reports whether the sandboxes on a network have routes to its subnets. Nodes that do not answer are ignored
+// after state.DrainFor, because they do not learn of new members either. An encrypted network waits until they are
+// down, because their answers to a new member would leave by the default route.
+func (p *planner) learnt(n swarmnet.Network) bool {
+	p.wait.On(agenda.Acknowledgements, agenda.Nodes, agenda.Addresses(n.ID))
+	if end := n.Meta.UpdatedAt.Add(state.DrainFor); !n.Encrypted {
+		if !end.After(p.d.Now()) {
+			return true
+		}
+		p.wait.Until(end)
+	}
+	return len(p.d.View().Unaware(n)) == 0
+}
+
+// unused reports whether all addresses of a subnet are free and have rested.
+func (p *planner) unused(n swarmnet.Network, sub swarmnet.Subnet) bool {
+	p.wait.On(agenda.Nodes, agenda.Addresses(n.ID))
+	until, held := p.d.View().SubnetBusy(n.ID, sub)
+	if until.After(p.d.Now()) {
+		p.wait.Until(until)
+		return false
+	}
+	return !held && p.awaitsReports(n) == ""
 }
 
 // nodes gives every node with a VXLAN address an address on the ingress network.
@@ -121,7 +134,7 @@ func (p *planner) nodes(w *agenda.Wait) {
 	}
 	slices.SortFunc(todo, func(a, b swarmnet.Node) int { return cmp.Compare(a.Index, b.Index) })
 	for _, n := range todo {
-		if addrs, ok := p.addrs(ingress, nil); ok {
+		if addrs, why := p.addrs(ingress, nil); why == "" {
 			p.d.Do(state.AllocateNodeIngress{Node: n.ID, Addrs: addrs})
 		}
 	}
@@ -134,17 +147,16 @@ func (p *planner) awaitsReports(n swarmnet.Network) string {
 	return why
 }
 
-// addrs chooses a free address on each subnet of a network, for a task unless that is nil.
-func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task) ([]netip.Prefix, bool) {
+// addrs chooses a free address of each family of a network, for a task unless that is nil. If that is not possible, it
+// returns the reason.
+func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task) (out []netip.Prefix, why string) {
 	p.wait.On(agenda.Addresses(n.ID), agenda.Networks, agenda.Nodes)
-	if p.awaitsReports(n) != "" {
-		return nil, false
+	if why := p.awaitsReports(n); why != "" {
+		return nil, why
 	}
-	var out []netip.Prefix
-	for _, sub := range n.Subnets {
+	for _, is6 := range n.Families() {
 		var a netip.Addr
 		var due time.Time
-		is6 := sub.Prefix.Addr().Is6()
 		if t != nil {
 			a, due = p.d.View().InheritedAddr(t, n.ID, is6, p.d.Now())
 		}
@@ -152,9 +164,10 @@ func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task) ([]netip.Prefix, b
 			a, due = p.d.View().FreeAddr(n.ID, is6, p.d.Now())
 		}
 		if p.wait.Until(due); !a.IsValid() {
-			return nil, false
+			return nil, p.d.View().WhyFull(n, is6)
 		}
+		sub, _ := n.SubnetOf(a)
 		out = append(out, netip.PrefixFrom(a, sub.Prefix.Bits()))
 	}
-	return out, len(out) > 0
+	return out, ""
 }

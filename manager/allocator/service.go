@@ -46,14 +46,14 @@ func (p *planner) vips(v swarmnet.Service) ([]swarmnet.VIP, bool) {
 		if !ok || !n.Allocated() {
 			return nil, false
 		}
-		if has := v.VIPOn(n.ID); len(has) == len(n.Subnets) {
+		if has := v.VIPOn(n.ID); len(has) == len(n.Families()) {
 			for _, addr := range has {
 				out = append(out, swarmnet.VIP{Network: n.ID, Addr: addr})
 			}
 			continue
 		}
-		addrs, ok := p.addrs(n, nil)
-		if !ok {
+		addrs, why := p.addrs(n, nil)
+		if why != "" {
 			return nil, false
 		}
 		for _, addr := range addrs {

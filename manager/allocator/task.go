@@ -82,6 +82,14 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 		networks[i] = n
 	}
 	if v.Allocated != v.SpecVersion {
+		for _, n := range networks {
+			if v.Spec.EndpointMode != swarmnet.EndpointVIP || !v.On(n.ID) || len(v.VIPOn(n.ID)) > 0 {
+				continue
+			}
+			if _, why := p.addrs(n, nil); why != "" {
+				return nil, why
+			}
+		}
 		return nil, "its service has no addresses or ports yet: its networks or the range of published ports are used up"
 	}
 	route := defaultRoute(networks)
@@ -89,10 +97,10 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, string) {
 	for i, a := range attached {
 		addrs, ok := held(slot, a.Network)
 		if !ok {
-			addrs, ok = p.addrs(networks[i], &t)
-		}
-		if !ok {
-			return nil, fmt.Sprintf("network %s has no free address: remove tasks or use a larger subnet", networks[i].Spec.Name)
+			var why string
+			if addrs, why = p.addrs(networks[i], &t); why != "" {
+				return nil, why
+			}
 		}
 		out = append(out, swarmnet.Endpoint{
 			ID:      swarmnet.EndpointID(swarmnet.DeriveID("endpoint", string(t.ID), string(a.Network))),

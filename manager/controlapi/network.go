@@ -34,8 +34,14 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 	}
-	if spec, err = takeEncrypted(spec); err != nil {
+	if err := cmp.Or(takeOption(spec.Options, swarmnet.OptionEncrypted, &spec.Encrypted),
+		takeOption(spec.Options, swarmnet.OptionMulticast, &spec.Multicast)); err != nil {
 		return nil, err
+	}
+	if spec.SeveralSubnets() {
+		if _, err := s.readForSubnets(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if err := s.checkMTU(ctx, spec); err != nil {
 		return nil, err
@@ -61,22 +67,22 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 	return wire.NetworkToProto(n), nil // another caller has removed it since
 }
 
-// takeEncrypted replaces Docker's option by the field. Without a value, the option means true.
-func takeEncrypted(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, error) {
-	v, given := spec.Options[swarmnet.OptionEncrypted]
+// takeOption replaces an option by its field. Without a value, the option means true.
+func takeOption(options map[string]string, name string, field *bool) error {
+	v, given := options[name]
 	if !given {
-		return spec, nil
+		return nil
 	}
 	on, err := strconv.ParseBool(cmp.Or(v, "true"))
 	switch {
 	case err != nil:
-		return spec, status.Errorf(codes.InvalidArgument, "option encrypted=%q: true, false or no value is wanted", v)
-	case spec.Encrypted && !on:
-		return spec, status.Errorf(codes.InvalidArgument, "option encrypted=%s contradicts encrypted: leave one out", v)
+		return status.Errorf(codes.InvalidArgument, "option %s=%q: true, false or no value is wanted", name, v)
+	case *field && !on:
+		return status.Errorf(codes.InvalidArgument, "option %s=%s contradicts %[1]s: leave one out", name, v)
 	}
-	delete(spec.Options, swarmnet.OptionEncrypted)
-	spec.Encrypted = on
-	return spec, nil
+	delete(options, name)
+	*field = on
+	return nil
 }
 
 // checkMTU refuses an MTU that is too large for the current nodes. The nodes would otherwise lower it without notice to
@@ -121,6 +127,14 @@ func (s *Server) ListNetworks(ctx context.Context, req *pb.ListNetworksRequest) 
 	})
 	out := &pb.ListNetworksResponse{Revision: p.v.Revision()}
 	fillPage(s, p, networks, into(&out.Networks, wire.NetworkToProto))
+	for _, m := range out.Networks {
+		if n, _ := p.v.Network(swarmnet.NetworkID(m.GetId())); n.Allocated() {
+			room := p.v.Room(n)
+			out.Statuses = append(out.Statuses, &pb.NetworkStatus{
+				Network: m.GetId(), Used: room.Used, Free: room.Free, Ipv6: room.IPv6, Notes: p.v.NetworkNotes(n),
+			})
+		}
+	}
 	out.NextPageToken = p.next
 	return out, nil
 }

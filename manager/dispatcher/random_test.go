@@ -177,6 +177,9 @@ func (h *history) changeFloating() state.Command {
 func (h *history) changeNetwork() state.Command {
 	name := pick(h, "app", "back", "safe", "ingress")
 	if n, ok := h.s.NetworkByName(name); ok {
+		if p, _ := h.s.FreeSubnet(false); pick(h, false, false, true) {
+			return state.ChangeSubnets{ID: n.ID, Add: []swarmnet.IPAMConfig{{Subnet: p}}}
+		}
 		return state.RemoveNetwork{ID: n.ID}
 	}
 	return state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(h.newID()), Spec: swarmnet.NetworkSpec{

@@ -78,7 +78,7 @@ func (h history) setting() string {
 
 func (h history) step(i int) {
 	c, node, service := h.c, h.pick("node", "n1", "n2", "n3", "n4"), h.pick("service", "a", "b", "c")
-	switch rapid.IntRange(0, 15).Draw(h.t, "step") {
+	switch rapid.IntRange(0, 17).Draw(h.t, "step") {
 	case 0, 1:
 		c.do("service update %s %s", service, h.setting())
 	case 2:
@@ -110,6 +110,9 @@ func (h history) step(i int) {
 			"network create ingress ingress", "network rm more", "restart"))
 	case 15:
 		c.acks()
+	case 16, 17:
+		c.do("network update tiny %s", h.pick("subnets", "add=10.9.2.0/29", "add=10.9.2.0/29 rm=10.9.0.0/29",
+			"rm=10.9.2.0/29", "add=10.9.0.0/29"))
 	}
 }
 

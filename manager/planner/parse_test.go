@@ -77,6 +77,8 @@ func networkOf(seq int, name string, args map[string][]string, words []string) s
 			case "subnet6":
 				spec.IPv6 = true
 				spec.IPAM = append(spec.IPAM, swarmnet.IPAMConfig{Subnet: netip.MustParsePrefix(v)})
+			case "more":
+				spec.IPAM = append(spec.IPAM, subnet(v)...)
 			case "gateway":
 				wish.Gateway = netip.MustParseAddr(v)
 			case "range":
@@ -94,6 +96,8 @@ func networkOf(seq int, name string, args map[string][]string, words []string) s
 	}
 	spec.IPv6 = spec.IPv6 || slices.Contains(words, "ipv6")
 	spec.Internal = slices.Contains(words, "internal")
+	spec.Encrypted = slices.Contains(words, "encrypted")
+	spec.Multicast = slices.Contains(words, "multicast")
 	spec.Ingress = slices.Contains(words, "ingress")
 	spec.Attachable = slices.Contains(words, "attachable")
 	return swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", name, strconv.Itoa(seq))), Spec: spec}
@@ -244,6 +248,9 @@ func (c *cluster) show(verb, name string) []string {
 			out = append(out, line)
 		}
 		slices.Sort(out)
+	case "room":
+		n, _ := c.s.NetworkByName(name)
+		return append([]string{c.s.Room(n).Describe(name)}, c.s.NetworkNotes(n)...)
 	case "networks":
 		for n := range c.s.Networks() {
 			out = append(out, n.String())

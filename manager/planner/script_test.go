@@ -419,6 +419,16 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 	switch verb {
 	case "network create":
 		return []state.Command{state.CreateNetwork{Network: networkOf(c.n, name, args, words)}}, nil
+	case "network update":
+		n, _ := c.s.NetworkByName(name)
+		cmd := state.ChangeSubnets{ID: n.ID}
+		for _, p := range args["add"] {
+			cmd.Add = append(cmd.Add, subnet(p)...)
+		}
+		for _, p := range args["rm"] {
+			cmd.Remove = append(cmd.Remove, netip.MustParsePrefix(p))
+		}
+		return []state.Command{cmd}, nil
 	case "network rm":
 		n, r := c.s.FindNetwork(name)
 		if r != nil {

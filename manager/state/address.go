@@ -1,7 +1,8 @@
 package state
 
 import (
-	"encoding/binary"
+	"iter"
+	"maps"
 	"math"
 	"net/netip"
 	"time"
@@ -35,18 +36,18 @@ type pool struct {
 	// none.
 	fresh netip.Addr
 	freed int // number of remembered freed addresses
+	held  int // number of held addresses within the subnet's range
 }
 
-func poolKey(n swarmnet.NetworkID, is6 bool) string {
-	if is6 {
-		return join(n, "6")
-	}
-	return join(n, "4")
+func poolKey[ID ~string](network ID, sub swarmnet.Subnet) string {
+	return string(network) + sep + addrKey(sub.Prefix.Addr())
 }
 
-func queueKey(network, addr string, due int64) string {
-	// All addresses have the same length, and 4 sorts before 6, so the keys of the two families do not mix.
-	return poolKey(swarmnet.NetworkID(network), keyAddr(addr).Is6()) + sep + string(binary.BigEndian.AppendUint64(nil, uint64(due))) + addr
+func queueKey(pool, addr string, due int64) string { return pool + sep + be64(uint64(due)) + addr }
+
+// queued returns the address of a queueKey, and the end of its rest.
+func queued(key string) (addr netip.Addr, due int64) {
+	return keyAddr(key[len(key)-16:]), int64(fromBE64(key[len(key)-24 : len(key)-16]))
 }
 
 func splitHolderKey(k string) (network, addr string) { return k[:len(k)-17], k[len(k)-16:] }
@@ -56,33 +57,69 @@ func (s *State) subnet(network string, a netip.Addr) (swarmnet.Subnet, bool) {
 	if !ok {
 		return swarmnet.Subnet{}, false
 	}
-	for _, sub := range it.v.Subnets {
-		if sub.Prefix.Contains(a) {
-			return sub, true
-		}
-	}
-	return swarmnet.Subnet{}, false
+	return it.v.SubnetOf(a)
 }
 
-func (x *tx) openPools(n swarmnet.Network) {
+// followPools opens the pools of a network's new subnets, and closes those of subnets that are gone.
+func followPools(x *tx, old, now *item[swarmnet.Network]) {
+	var n swarmnet.Network
+	if now != nil {
+		n = now.v
+	}
 	for _, sub := range n.Subnets {
-		if k := poolKey(n.ID, sub.Prefix.Addr().Is6()); !x.s.pools.has(k) {
+		if k := poolKey(n.ID, sub); !x.s.pools.has(k) {
 			x.s.pools.set(k, pool{fresh: ipam.First(sub)})
 		}
 	}
+	if old == nil {
+		return
+	}
+	for _, sub := range old.v.Subnets {
+		if _, stays := n.SubnetOf(sub.Prefix.Addr()); !stays {
+			x.closePool(old.v.ID, sub)
+		}
+	}
 }
 
-func (x *tx) closePools(n swarmnet.Network) {
-	for _, is6 := range []bool{false, true} {
-		x.s.pools.delete(poolKey(n.ID, is6))
+func (x *tx) closePool(network swarmnet.NetworkID, sub swarmnet.Subnet) {
+	k := poolKey(network, sub)
+	x.s.pools.delete(k)
+	for key, f := range maps.Collect(inSubnet(&x.s.freed, network, sub)) {
+		_, addr := splitHolderKey(key)
+		x.s.queue.delete(queueKey(k, addr, f.due))
+		x.forget(key)
 	}
-	var keys []string
-	for k := range x.s.freed.prefix(string(n.ID) + sep) {
-		keys = append(keys, k)
+}
+
+// inSubnet iterates over the entries for the addresses of a subnet, in a table whose keys are network and address.
+func inSubnet[V any](t *table[V], network swarmnet.NetworkID, sub swarmnet.Subnet) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		for k, v := range t.from(poolKey(network, sub)) {
+			if n, addr := splitHolderKey(k); n != string(network) || !sub.Prefix.Contains(keyAddr(addr)) || !yield(k, v) {
+				return
+			}
+		}
 	}
-	for _, k := range keys {
-		x.forget(k)
+}
+
+// count changes the number of held addresses in the pool of an address.
+func (x *tx) count(key string, by int) {
+	network, addr := splitHolderKey(key)
+	a := keyAddr(addr)
+	if sub, ok := x.s.subnet(network, a); ok && ipam.InRange(sub, a) {
+		k := poolKey(network, sub)
+		p, _ := x.s.pools.get(k)
+		p.held += by
+		x.s.pools.set(k, p)
 	}
+}
+
+// Room returns how full a network is. It is cheap.
+func (s *State) Room(n swarmnet.Network) ipam.Room {
+	return ipam.RoomOf(n, func(sub swarmnet.Subnet) float64 {
+		p, _ := s.pools.get(poolKey(n.ID, sub))
+		return float64(p.held)
+	})
 }
 
 // hold marks an address as held, so that it is not given out.
@@ -94,13 +131,10 @@ func (x *tx) hold(key string) {
 
 // If a is the fresh address of its pool, advance moves fresh on to the next available address.
 func (x *tx) advance(network string, a netip.Addr) {
-	k := poolKey(swarmnet.NetworkID(network), a.Is6())
+	sub, _ := x.s.subnet(network, a)
+	k := poolKey(network, sub)
 	p, ok := x.s.pools.get(k)
 	if !ok || p.fresh != a {
-		return
-	}
-	sub, ok := x.s.subnet(network, a)
-	if !ok {
 		return
 	}
 	for p.fresh.IsValid() && x.s.taken(join(network, addrKey(p.fresh))) {
@@ -123,7 +157,7 @@ func (x *tx) remember(key string, f freed) {
 	network, addr := splitHolderKey(key)
 	a := keyAddr(addr)
 	sub, ok := x.s.subnet(network, a)
-	k := poolKey(swarmnet.NetworkID(network), a.Is6())
+	k := poolKey(network, sub)
 	p, open := x.s.pools.get(k)
 	if !ok || !open {
 		return
@@ -136,7 +170,7 @@ func (x *tx) remember(key string, f freed) {
 	if !ipam.InRange(sub, a) {
 		return // it rests, but is never given out automatically
 	}
-	x.s.queue.set(queueKey(network, addr, f.due), struct{}{})
+	x.s.queue.set(queueKey(k, addr, f.due), struct{}{})
 	p.freed++
 	x.s.pools.set(k, p)
 	x.advance(network, a)
@@ -144,14 +178,14 @@ func (x *tx) remember(key string, f freed) {
 		return
 	}
 	for q := range x.s.queue.prefix(k + sep) {
-		old := q[len(q)-16:]
-		if int64(binary.BigEndian.Uint64([]byte(q[len(q)-24:]))) > unixNano(x.m.At) {
+		old, due := queued(q)
+		if due > unixNano(x.m.At) {
 			return
 		}
-		x.forget(join(network, old))
+		x.forget(join(network, addrKey(old)))
 		p, _ = x.s.pools.get(k)
-		if b := keyAddr(old); !p.fresh.IsValid() || b.Less(p.fresh) {
-			p.fresh = b
+		if !p.fresh.IsValid() || old.Less(p.fresh) {
+			p.fresh = old
 			x.s.pools.set(k, p)
 		}
 		return
@@ -168,12 +202,13 @@ func (x *tx) forget(key string) {
 	x.s.heirs.delete(join(f.heir, key))
 	x.s.hash -= digestFreed(key, f)
 	network, addr := splitHolderKey(key)
-	q := queueKey(network, addr, f.due)
+	sub, _ := x.s.subnet(network, keyAddr(addr))
+	k := poolKey(network, sub)
+	q := queueKey(k, addr, f.due)
 	if _, queued := x.s.queue.get(q); !queued {
 		return
 	}
 	x.s.queue.delete(q)
-	k := poolKey(swarmnet.NetworkID(network), keyAddr(addr).Is6())
 	if p, ok := x.s.pools.get(k); ok {
 		p.freed--
 		x.s.pools.set(k, p)
@@ -185,28 +220,36 @@ func digestFreed(key string, f freed) uint64 {
 }
 
 // FreeAddr returns the next address to give out for an address family of a network. This is the lowest address that was
-// never held. If there is none, it is the address that was freed first, provided that its rest is over. Otherwise
-// FreeAddr returns the time when that rest ends, or a zero time if no address is left at all.
+// never held, in the first open subnet that has one. If there is none, it is the address that was freed first, provided
+// that its rest is over. Otherwise FreeAddr returns the time when that rest ends, or a zero time if no address is left
+// at all.
 func (s *State) FreeAddr(network swarmnet.NetworkID, is6 bool, now time.Time) (addr netip.Addr, due time.Time) {
-	k := poolKey(network, is6)
-	p, ok := s.pools.get(k)
-	if !ok {
-		return netip.Addr{}, time.Time{}
-	}
-	if p.fresh.IsValid() {
-		return p.fresh, time.Time{}
-	}
-	for q := range s.queue.prefix(k + sep) {
-		at := time.Unix(0, int64(binary.BigEndian.Uint64([]byte(q[len(q)-24:])))).UTC()
-		if awaited := s.policyAwaits(network); awaited.After(at) {
-			at = awaited
+	n, _ := s.Network(network)
+	for _, sub := range n.Subnets {
+		if sub.Prefix.Addr().Is6() != is6 || !sub.Open() {
+			continue
 		}
-		if at.After(now) {
-			return netip.Addr{}, at
+		k := poolKey(network, sub)
+		if p, _ := s.pools.get(k); p.fresh.IsValid() {
+			return p.fresh, time.Time{}
 		}
-		return keyAddr(q[len(q)-16:]), time.Time{}
+		for q := range s.queue.prefix(k + sep) {
+			if a, at := queued(q); !addr.IsValid() || at < unixNano(due) {
+				addr, due = a, time.Unix(0, at).UTC()
+			}
+			break
+		}
 	}
-	return netip.Addr{}, time.Time{}
+	if !addr.IsValid() {
+		return addr, due
+	}
+	if awaited := s.policyAwaits(network); awaited.After(due) {
+		due = awaited
+	}
+	if due.After(now) {
+		return netip.Addr{}, due
+	}
+	return addr, time.Time{}
 }
 
 // checkAddr returns a rejection if holder cannot get an address of a network now.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -65,9 +66,13 @@ func (c CreateAttachment) endpoint(x *tx, t swarmnet.Task, n swarmnet.Network) (
 	if r := mayAttach(n); r != nil {
 		return e, r
 	}
-	if node, _ := x.s.Node(c.Node); n.Encrypted && cannotEncrypt(node) != "" {
-		return e, reject(FailedPrecondition, "node %s cannot be on network %s: %s",
-			node.Name(), n.Spec.Name, cannotEncrypt(node))
+	node, _ := x.s.Node(c.Node)
+	why := tooOldFor(node, n)
+	if n.Encrypted && why == "" {
+		why = cannotEncrypt(node)
+	}
+	if why != "" {
+		return e, reject(FailedPrecondition, "node %s cannot be on network %s: %s", node.Name(), n.Spec.Name, why)
 	}
 	addrs, r := x.attachmentAddrs(n, c.Attachment.Addrs)
 	if r != nil {
@@ -126,8 +131,8 @@ func mayAttach(n swarmnet.Network) *Rejection {
 	return nil
 }
 
-// attachmentAddrs returns one address for each subnet of a network: the requested address, or else the next free one. A
-// requested address may be used even if it still rests.
+// attachmentAddrs returns one address for each family of a network: the requested address, or else the next free one. A
+// requested address may be used even if it still rests, or if its subnet is being removed.
 func (x *tx) attachmentAddrs(n swarmnet.Network, fixed []netip.Addr) ([]netip.Prefix, *Rejection) {
 	for _, a := range fixed {
 		if r := x.checkUnheld(n, a.Unmap(), ""); r != nil {
@@ -135,19 +140,25 @@ func (x *tx) attachmentAddrs(n swarmnet.Network, fixed []netip.Addr) ([]netip.Pr
 		}
 	}
 	var out []netip.Prefix
-	for _, sub := range n.Subnets {
-		is6 := sub.Prefix.Addr().Is6()
-		i := slices.IndexFunc(fixed, func(a netip.Addr) bool { return a.Unmap().Is6() == is6 })
-		if i >= 0 {
-			out = append(out, netip.PrefixFrom(fixed[i].Unmap(), sub.Prefix.Bits()))
-			continue
-		}
+	for _, is6 := range n.Families() {
 		a, due := x.s.FreeAddr(n.ID, is6, x.m.At)
+		if i := slices.IndexFunc(fixed, func(a netip.Addr) bool { return a.Unmap().Is6() == is6 }); i >= 0 {
+			a = fixed[i].Unmap()
+		}
+		sub, _ := n.SubnetOf(a)
 		switch {
 		case !a.IsValid() && due.IsZero():
-			return nil, reject(FailedPrecondition, "network %s has no free address: remove tasks or use a larger subnet", n.Spec.Name)
+			return nil, reject(FailedPrecondition, "%s", x.s.WhyFull(n, is6))
 		case !a.IsValid():
-			return nil, reject(FailedPrecondition, "network %s has no free address: the next one has rested in %s", n.Spec.Name, due.Sub(x.m.At))
+			text := fmt.Sprintf("network %s has no free address: the next one has rested in %s",
+				n.Spec.Name, due.Sub(x.m.At))
+			if x.s.Level() >= swarmnet.SubnetsLevel {
+				text += "; or " + ipam.Room{IPv6: is6}.Cure(n.Spec.Name)
+			}
+			return nil, reject(FailedPrecondition, "%s", text)
+		case sub.Adding:
+			return nil, reject(FailedPrecondition, "the nodes are still learning subnet %s of network %s: "+
+				"try again in a moment", sub.Prefix, n.Spec.Name).about(n).because(wire.ReasonNotReady)
 		}
 		out = append(out, netip.PrefixFrom(a, sub.Prefix.Bits()))
 	}

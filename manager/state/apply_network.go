@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -25,8 +27,8 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 	case x.s.networks.has(string(n.ID)):
 		return reject(AlreadyExists, "network %s exists already", n.ID)
 	}
-	if err := n.Spec.Validate(); err != nil {
-		return invalid(err)
+	if r := x.checkNetworkSpec(n.Spec); r != nil {
+		return r
 	}
 	if other, ok := x.s.index[byNetworkName].get(n.Spec.Name); ok {
 		return reject(AlreadyExists, "network %s exists already, with id %s: choose another name", n.Spec.Name, swarmnet.ShortID(other)).
@@ -45,11 +47,8 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 	}
 	for _, wish := range n.Spec.IPAM {
 		if wish.Subnet.IsValid() {
-			if r := x.freeSubnet(n.ID, wish.Subnet); r != nil {
+			if r := x.checkNewSubnet(n, ipam.Make(wish.Subnet, wish, n.Spec.Internal)); r != nil {
 				return r
-			}
-			if !ipam.First(ipam.Make(wish.Subnet, wish, n.Spec.Internal)).IsValid() {
-				return reject(InvalidArgument, "subnet %s of network %s has no address to give out", wish.Subnet, n.Spec.Name)
 			}
 		}
 	}
@@ -61,6 +60,38 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 	put(x, n)
 	x.result.ID = string(n.ID)
 	return nil
+}
+
+// checkNetworkSpec checks the spec of a new network, also against the versions of the nodes.
+func (x *tx) checkNetworkSpec(spec swarmnet.NetworkSpec) *Rejection {
+	err := spec.Validate()
+	if wishes := spec.IPAM; spec.SeveralSubnets() && x.s.Level() < swarmnet.SubnetsLevel {
+		// Older managers must find the same words, because results are a part of the hash.
+		spec.IPAM = nil
+		err = spec.Validate()
+		for _, c := range wishes {
+			err = cmp.Or(err, c.Validate())
+		}
+		err = cmp.Or(err,
+			errors.New("a network has at most one subnet of each family: make a second network for the other"))
+	}
+	switch {
+	case err != nil:
+		return invalid(err)
+	case spec.Multicast:
+		return x.needNodes(swarmnet.MulticastLevel, "multicast")
+	case spec.SeveralSubnets():
+		return x.needNodes(swarmnet.SubnetsLevel, "a further subnet")
+	}
+	return nil
+}
+
+// checkNewSubnet refuses a subnet that overlaps another network, or has no addresses.
+func (x *tx) checkNewSubnet(n swarmnet.Network, sub swarmnet.Subnet) *Rejection {
+	if r := x.freeSubnet(n.ID, sub.Prefix); r != nil || ipam.First(sub).IsValid() {
+		return r
+	}
+	return reject(InvalidArgument, "subnet %s of network %s has no address to give out", sub.Prefix, n.Spec.Name)
 }
 
 func (x *tx) freeVNI(id swarmnet.NetworkID, vni swarmnet.VNI) *Rejection {
@@ -131,15 +162,13 @@ func (c AllocateNetwork) apply(x *tx) *Rejection {
 			return reject(InvalidArgument, "subnet %s of network %s: a network has a gateway exactly when it is not internal", sub.Prefix, n.Spec.Name)
 		}
 		for _, o := range c.Subnets[:i] {
-			if o.Prefix.Addr().Is6() == sub.Prefix.Addr().Is6() {
+			several := o.Prefix.Addr().Is6() == sub.Prefix.Addr().Is6()
+			if several && !n.Spec.SeveralSubnets() || o.Prefix.Overlaps(sub.Prefix) {
 				return reject(InvalidArgument, "network %s has at most one subnet of each family", n.Spec.Name)
 			}
 		}
-		if r := x.freeSubnet(n.ID, sub.Prefix); r != nil {
+		if r := x.checkNewSubnet(n, sub); r != nil {
 			return r
-		}
-		if !ipam.First(sub).IsValid() {
-			return reject(InvalidArgument, "subnet %s of network %s has no address to give out", sub.Prefix, n.Spec.Name)
 		}
 	}
 	n.VNI, n.Subnets = c.VNI, c.Subnets

@@ -27,6 +27,7 @@ func (c OpenSession) apply(x *tx) *Rejection {
 	x.rejectTooNew(n)
 	x.endUnencrypted(n)
 	x.endUnfiltered(n)
+	x.endOnNewerNetworks(n)
 	x.result.Epoch = n.Epoch
 	return nil
 }

@@ -187,6 +187,9 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 	case t.Spec.Container != nil && n.Description.Containerd == "":
 		return "it has no containerd for the image, see `swarmnet doctor` there"
 	}
+	if why := s.tooOldForNetworks(t, n); why != "" {
+		return why
+	}
 	if why := s.unfitToEncrypt(t, n); why != "" {
 		return why
 	}

@@ -68,10 +68,15 @@ func (s *State) checkPools() error {
 				_, addr := splitHolderKey(k)
 				if ipam.InRange(sub, keyAddr(addr)) {
 					want.freed++
-					queued[queueKey(string(n.ID), addr, f.due)] = true
+					queued[queueKey(poolKey(n.ID, sub), addr, f.due)] = true
 				}
 			}
-			got, _ := s.pools.get(poolKey(n.ID, sub.Prefix.Addr().Is6()))
+			for a := range s.Addresses(n.ID) {
+				if ipam.InRange(sub, a) {
+					want.held++
+				}
+			}
+			got, _ := s.pools.get(poolKey(n.ID, sub))
 			if got != want {
 				return fmt.Errorf("pool %s has %v, %v is wanted", sub.Prefix, got, want)
 			}

@@ -70,6 +70,8 @@ func everyCommand() []Command {
 		Acknowledge{node, 2, 7},
 		CreateNetwork{swarmnet.Network{ID: network, Spec: swarmnet.NetworkSpec{Name: "app", Driver: "overlay"}}},
 		AllocateNetwork{network, 4096, []swarmnet.Subnet{subnet}},
+		ChangeSubnets{network, []swarmnet.IPAMConfig{{Subnet: subnet.Prefix}}, []netip.Prefix{subnet.Prefix}},
+		FinishSubnets{network, 7, []netip.Prefix{subnet.Prefix}},
 		RemoveNetwork{network},
 		CreateAdminCert{swarmnet.AdminCert{ID: string(task), Name: "ann", Role: swarmnet.AdminOperator, Expires: epoch}},
 		RevokeAdminCerts{"ann"},

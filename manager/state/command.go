@@ -149,6 +149,19 @@ type (
 		VNI     swarmnet.VNI
 		Subnets []swarmnet.Subnet
 	}
+	// ChangeSubnets begins to add and to remove subnets of a network.
+	ChangeSubnets struct {
+		ID     swarmnet.NetworkID
+		Add    []swarmnet.IPAMConfig
+		Remove []netip.Prefix
+	}
+	// FinishSubnets opens subnets that are being added, and drops those that are being removed. Version is the
+	// network's Meta.Updated.
+	FinishSubnets struct {
+		ID      swarmnet.NetworkID
+		Version uint64
+		Subnets []netip.Prefix
+	}
 	RemoveNetwork struct{ ID swarmnet.NetworkID }
 )
 

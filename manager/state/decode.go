@@ -152,6 +152,14 @@ func (d *decoding) command(m *pb.Command) Command {
 	case *pb.Command_AllocateNetwork:
 		u := c.AllocateNetwork
 		return AllocateNetwork{swarmnet.NetworkID(u.GetId()), swarmnet.VNI(u.GetVni()), d.subnets(u.GetSubnets())}
+	case *pb.Command_ChangeSubnets:
+		u := c.ChangeSubnets
+		change := got[swarmnet.SubnetChange](d)(wire.SubnetChangeFromProto(
+			&pb.UpdateNetworkRequest{AddSubnets: u.GetAdd(), RemoveSubnets: u.GetRemove()}))
+		return ChangeSubnets{swarmnet.NetworkID(u.GetId()), change.Add, change.Remove}
+	case *pb.Command_FinishSubnets:
+		u := c.FinishSubnets
+		return FinishSubnets{swarmnet.NetworkID(u.GetId()), u.GetVersion(), d.prefixes(u.GetSubnets())}
 	case *pb.Command_RemoveNetwork:
 		return RemoveNetwork{swarmnet.NetworkID(c.RemoveNetwork)}
 	}

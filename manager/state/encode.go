@@ -159,6 +159,13 @@ func encodeCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_CreateNetwork{CreateNetwork: wire.NetworkToProto(c.Network)}
 	case AllocateNetwork:
 		m.Command = &pb.Command_AllocateNetwork{AllocateNetwork: &pb.AllocateNetwork{Id: string(c.ID), Vni: uint32(c.VNI), Subnets: subnetsToProto(c.Subnets)}}
+	case ChangeSubnets:
+		u := wire.SubnetChangeToProto("", swarmnet.SubnetChange{Add: c.Add, Remove: c.Remove})
+		m.Command = &pb.Command_ChangeSubnets{ChangeSubnets: &pb.ChangeSubnets{
+			Id: string(c.ID), Add: u.GetAddSubnets(), Remove: u.GetRemoveSubnets()}}
+	case FinishSubnets:
+		m.Command = &pb.Command_FinishSubnets{FinishSubnets: &pb.FinishSubnets{
+			Id: string(c.ID), Version: c.Version, Subnets: prefixesToProto(c.Subnets)}}
 	case RemoveNetwork:
 		m.Command = &pb.Command_RemoveNetwork{RemoveNetwork: string(c.ID)}
 	default:

@@ -2,6 +2,7 @@ package state
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -26,7 +27,7 @@ const (
 	byPort                   // protocol, port, service → mode
 	byTaskService            // service, slot, revision of creation, task
 	byTaskNode               // node, service, task
-	byBalanced               // revision (Task.Balanced, a service's Meta.Updated), task or service
+	byBalanced               // revision (Task.Balanced or Meta.Updated); task, service, or network with a new subnet
 	byTaskWaiting            // state (new, pending), revision of creation, task → service
 	byHostPort               // node, protocol, port, task → host address
 	byEndpointNetwork        // network, endpoint
@@ -60,6 +61,9 @@ func networkEntries(_ *State, n swarmnet.Network, out emit) {
 	out(byNetworkCase, caseKey(n.Spec.Name)+n.Spec.Name, "")
 	for _, p := range Prefixes(n) {
 		out(bySubnet, subnetKey(p)+string(n.ID), "")
+	}
+	if slices.ContainsFunc(n.Subnets, func(sub swarmnet.Subnet) bool { return sub.Adding }) {
+		out(byBalanced, be64(n.Meta.Updated)+sep+string(n.ID), "")
 	}
 	vni := n.VNI
 	if vni == 0 {

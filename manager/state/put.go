@@ -82,15 +82,6 @@ func (k *kindOf[T, M]) store(x *tx, id string, old, now *item[T]) {
 	}
 }
 
-// followPools opens the address pools of a stored network, and closes those of a removed one.
-func followPools(x *tx, old, now *item[swarmnet.Network]) {
-	if now != nil {
-		x.openPools(now.v)
-	} else {
-		x.closePools(old.v)
-	}
-}
-
 // shareSpec lets a task use the memory of its service's spec.
 func shareSpec(s *State, t *swarmnet.Task) {
 	if v, ok := s.Service(t.Service); ok {

@@ -112,6 +112,7 @@ func (x *tx) reindex(before, after func(emit)) {
 		if !slices.Contains(now, e) && x.s.index[e.index].has(e.key) {
 			x.s.index[e.index].delete(e.key)
 			if e.index == byHolder {
+				x.count(e.key, -1)
 				x.release(e.key)
 			}
 		}
@@ -119,6 +120,9 @@ func (x *tx) reindex(before, after func(emit)) {
 	for _, e := range now {
 		if slices.Contains(old, e) {
 			continue
+		}
+		if e.index == byHolder && !x.s.index[byHolder].has(e.key) {
+			x.count(e.key, 1)
 		}
 		x.s.index[e.index].set(e.key, e.value)
 		if e.index == byHolder {

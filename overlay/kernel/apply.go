@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/nl"
@@ -71,21 +72,47 @@ func (c *conns) apply(ops []overlay.Op) error {
 	return nil
 }
 
-// announce sends the new location of addresses to the members of networks on this node.
-func (c *conns) announce(moved []overlay.Object) error {
+// announce sends the new location of addresses to the members of networks on this node. d has their networks.
+func (c *conns) announce(d overlay.Desired, moved []overlay.Object) error {
+	type way struct {
+		vni     swarmnet.VNI
+		byPorts bool
+	}
 	var list []nl.Neigh
-	index := map[swarmnet.VNI]int{}
+	links := map[way][]int{}
 	for _, o := range moved {
-		if _, known := index[o.VNI]; !known {
-			l, ok, err := c.fabric.Link(overlay.BridgeName(o.VNI))
-			if err != nil || !ok {
+		// With multicast, the VXLAN device would pass a neighbour advertisement on to all nodes. It never does so with ARP.
+		floods := func(n overlay.Network) bool { return n.VNI == o.VNI && n.Multicast }
+		w := way{o.VNI, o.Addr.Is6() && slices.ContainsFunc(d.Networks, floods)}
+		if _, known := links[w]; !known {
+			var err error
+			if links[w], err = c.toMembers(w.vni, w.byPorts); err != nil {
 				return err
 			}
-			index[o.VNI] = l.Index
 		}
-		list = append(list, nl.Neigh{Index: index[o.VNI], MAC: o.MAC, Addr: o.Addr})
+		for _, index := range links[w] {
+			list = append(list, nl.Neigh{Index: index, MAC: o.MAC, Addr: o.Addr})
+		}
 	}
 	return c.fabric.Announce(list)
+}
+
+// toMembers returns the index of a network's bridge, or with byPorts those of its ports for sandboxes.
+func (c *conns) toMembers(vni swarmnet.VNI, byPorts bool) (out []int, err error) {
+	bridge, ok, err := c.fabric.Link(overlay.BridgeName(vni))
+	if err != nil || !ok {
+		return nil, err
+	}
+	if !byPorts {
+		return []int{bridge.Index}, nil
+	}
+	links, err := c.fabric.Links()
+	for _, l := range links {
+		if l.Master == bridge.Index && l.VXLAN == nil {
+			out = append(out, l.Index)
+		}
+	}
+	return out, err
 }
 
 // applyAddr adds or removes an address of a bridge, or the route to its subnet. The kernel creates that route
@@ -181,7 +208,7 @@ func (c *conns) ensureVXLAN(name string, bridge nl.Link, o overlay.Object) error
 			return err
 		}
 	}
-	if err := c.fabric.SetPortLearning(l.Index, false); err != nil {
+	if err := c.fabric.SetPort(l.Index, nl.Port{Flood: !o.Multicast}); err != nil {
 		return err
 	}
 	return c.fabric.SetUp(l.Index)

@@ -15,7 +15,7 @@ type devices struct {
 	local         bool
 	bridge, vxlan nl.Link
 	haveB, haveV  bool
-	learns        bool // the bridge learns MAC addresses from VXLAN packets
+	port          nl.Port // of the VXLAN device
 }
 
 // whole reports whether all devices exist, are up and are connected.
@@ -24,7 +24,7 @@ func (d devices) whole() bool {
 	if d.local {
 		return bridge
 	}
-	return bridge && d.haveV && d.vxlan.VXLAN != nil && d.vxlan.Up && !d.learns &&
+	return bridge && d.haveV && d.vxlan.VXLAN != nil && d.vxlan.Up && !d.port.Learning &&
 		d.vxlan.Master == d.bridge.Index && d.vxlan.VXLAN.Proxy && !d.vxlan.VXLAN.Learn && d.vxlan.MTU == d.bridge.MTU
 }
 
@@ -159,14 +159,14 @@ func (c *conns) addNetworks(out []overlay.Object, found map[swarmnet.VNI]devices
 			if err != nil {
 				return nil, err
 			}
-			d.learns = port.Learning
+			d.port = port
 		}
 		dev := overlay.Object{Kind: overlay.KindDevices, VNI: vni}
 		if d.whole() { // otherwise the value is zero, which is never a desired one
 			dev.MAC, dev.MTU = d.bridge.MAC, d.bridge.MTU
 			if !d.local {
 				dev.VTEP, dev.Port = d.vxlan.VXLAN.Local, d.vxlan.VXLAN.Port
-				dev.Encrypted = inTunnel(d.vxlan)
+				dev.Encrypted, dev.Multicast = inTunnel(d.vxlan), !d.port.Flood
 			}
 		}
 		out = append(out, dev)

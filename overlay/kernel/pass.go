@@ -93,7 +93,7 @@ func (c *conns) perform(d overlay.Desired, have []overlay.Object, ops []overlay.
 			return err
 		}
 	}
-	return c.announce(overlay.Moved(have, ops))
+	return c.announce(d, overlay.Moved(have, ops))
 }
 
 // look reads the current state and applies the differences to d.

@@ -11,6 +11,7 @@ func NetworkSpecToProto(s swarmnet.NetworkSpec) *pb.NetworkSpec {
 	return &pb.NetworkSpec{
 		Name: s.Name, Labels: labels(s.Labels), Driver: s.Driver, Options: labels(s.Options),
 		Internal: s.Internal, Attachable: s.Attachable, Ingress: s.Ingress, Ipv6: s.IPv6, Encrypted: s.Encrypted,
+		Multicast: s.Multicast,
 		Ipam: each(s.IPAM, func(c swarmnet.IPAMConfig) *pb.IPAMConfig {
 			return &pb.IPAMConfig{Subnet: prefixTo(c.Subnet), Gateway: addrTo(c.Gateway), Range: prefixTo(c.Range), Aux: addrsTo(c.Aux)}
 		}),
@@ -25,7 +26,7 @@ func (d *decoder) networkSpec(m *pb.NetworkSpec) swarmnet.NetworkSpec {
 	return swarmnet.NetworkSpec{
 		Name: m.GetName(), Labels: labels(m.GetLabels()), Driver: m.GetDriver(), Options: labels(m.GetOptions()),
 		Internal: m.GetInternal(), Attachable: m.GetAttachable(), Ingress: m.GetIngress(), IPv6: m.GetIpv6(),
-		Encrypted: m.GetEncrypted(),
+		Encrypted: m.GetEncrypted(), Multicast: m.GetMulticast(),
 		IPAM: each(m.GetIpam(), func(c *pb.IPAMConfig) swarmnet.IPAMConfig {
 			return swarmnet.IPAMConfig{
 				Subnet: d.prefix("ipam.subnet", c.GetSubnet()), Gateway: d.addr("ipam.gateway", c.GetGateway()),
@@ -39,7 +40,10 @@ func NetworkToProto(n swarmnet.Network) *pb.Network {
 	return &pb.Network{
 		Id: string(n.ID), Meta: metaTo(n.Meta), Spec: NetworkSpecToProto(n.Spec), Vni: uint32(n.VNI),
 		Subnets: each(n.Subnets, func(s swarmnet.Subnet) *pb.Subnet {
-			return &pb.Subnet{Prefix: prefixTo(s.Prefix), Gateway: addrTo(s.Gateway), Range: prefixTo(s.Range), Aux: addrsTo(s.Aux)}
+			return &pb.Subnet{
+				Prefix: prefixTo(s.Prefix), Gateway: addrTo(s.Gateway), Range: prefixTo(s.Range), Aux: addrsTo(s.Aux),
+				Adding: s.Adding, Removing: s.Removing,
+			}
 		}),
 		Conf: n.Conf, Encrypted: n.Encrypted,
 	}
@@ -55,10 +59,28 @@ func (d *decoder) network(m *pb.Network) swarmnet.Network {
 			return swarmnet.Subnet{
 				Prefix: d.prefix("subnet.prefix", s.GetPrefix()), Gateway: d.addr("subnet.gateway", s.GetGateway()),
 				Range: d.prefix("subnet.range", s.GetRange()), Aux: d.addrs("subnet.aux", s.GetAux()),
+				Adding: s.GetAdding(), Removing: s.GetRemoving(),
 			}
 		}),
 		Conf: m.GetConf(), Encrypted: m.GetEncrypted(),
 	}
+}
+
+// SubnetChangeToProto returns the request for a change of a network's subnets.
+func SubnetChangeToProto(ref string, c swarmnet.SubnetChange) *pb.UpdateNetworkRequest {
+	return &pb.UpdateNetworkRequest{
+		Ref: ref, AddSubnets: NetworkSpecToProto(swarmnet.NetworkSpec{IPAM: c.Add}).GetIpam(),
+		AddFreeIpv6: c.AddFreeIPv6, RemoveSubnets: each(c.Remove, prefixTo),
+	}
+}
+
+func SubnetChangeFromProto(m *pb.UpdateNetworkRequest) (swarmnet.SubnetChange, error) {
+	return decode(func(d *decoder, m *pb.UpdateNetworkRequest) swarmnet.SubnetChange {
+		return swarmnet.SubnetChange{
+			Add: d.networkSpec(&pb.NetworkSpec{Ipam: m.GetAddSubnets()}).IPAM, AddFreeIPv6: m.GetAddFreeIpv6(),
+			Remove: each(m.GetRemoveSubnets(), func(p *pb.Prefix) netip.Prefix { return d.prefix("remove_subnets", p) }),
+		}
+	}, m)
 }
 
 func EndpointToProto(e swarmnet.Endpoint) *pb.Endpoint {

@@ -200,13 +200,14 @@ function network(n) {
     facts({
       Driver: n.driver,
       VNI: mono(n.vni),
-      Options: ["ingress", "internal", "attachable", "encrypted"].filter((option) => n[option]).join(", "),
+      Options: ["ingress", "internal", "attachable", "encrypted", "multicast"].filter((key) => n[key]).join(", "),
       Services: services.length > 0 && spaced(services.map(link)),
     }),
     section("Subnets", table(n.subnets, {
       Subnet: (s) => mono(s.prefix),
       Gateway: (s) => mono(s.gateway),
       Addresses: (s) => `${number(s.used)} used, ${number(s.free)} free`,
+      State: (s) => ["adding", "removing"].find((key) => s[key]) ?? "open",
     })),
     taskTable("Tasks", n, all("task").filter((t) => t.addrs[n.id]), {
       Node: nodeOf, Address: (t) => spaced(t.addrs[n.id].map(mono)),

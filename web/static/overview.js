@@ -151,11 +151,10 @@ function nodes(search) {
 
 function networks(search) {
   const found = all("network").filter((n) => search.matches(n, n.vni, n.subnets.map((s) => s.prefix)));
-  const fullest = (n) => n.subnets.toSorted((a, b) => a.free - b.free).slice(0, 1);
   return listCard("Networks", "network", found, 10, (shown) => table(shown, {
     Name: (n) => spaced(link(n), n.internal && h("span.tag", "internal"), severity(n) > 0 && badge(n)),
-    Addresses: (n) => fullest(n).map((s) => h("span.gauge",
-      meter(severity(n) ? n.level : "busy", s.used, s.used + s.free, "Used"), `${number(s.free)} free`)),
+    Addresses: (n) => n.subnets.length > 0 && h("span.gauge",
+      meter(severity(n) ? n.level : "busy", n.used, n.used + n.free, "Used"), `${number(n.free)} free`),
     Subnets: (n) => spaced(n.subnets.map((s) => mono(s.prefix))),
     VNI: (n) => mono(n.vni || ""),
   }));

@@ -43,10 +43,22 @@ func plannerBugs() []Bug {
 		Why:  "One view gives other commands each time: a new leader undoes what the old one began.",
 	}, {
 		Name: "allocator-new-vip-at-update", File: "manager/allocator/service.go",
-		Old:  "len(has) == len(n.Subnets) {",
-		New:  "len(has) == len(n.Subnets) && v.Allocated == 0 {",
+		Old:  "len(has) == len(n.Families()) {",
+		New:  "len(has) == len(n.Families()) && v.Allocated == 0 {",
 		Test: scripts,
 		Why:  "A service gets another virtual address with every update, and its clients lose it.",
+	}, {
+		Name: "allocator-subnet-opens-early", File: "manager/allocator/plan.go",
+		Old:  "sub.Adding && p.learnt(n)",
+		New:  "sub.Adding",
+		Test: scripts,
+		Why:  "Tasks get addresses in a new subnet to which running sandboxes have no route yet.",
+	}, {
+		Name: "overlay-multicast-ends-with-any-endpoint", File: "overlay/step.go",
+		Old:  "a.Multicast && len(differing) > 0",
+		New:  "a.Multicast && len(differing) < 0",
+		Test: Test{"overlay", "TestStepIsTheWholeDifference"},
+		Why:  "A node gets no more multicast as soon as one of its members has gone.",
 	}, {
 		Name: "allocator-anothers-port", File: "manager/allocator/service.go",
 		Old:  "!(held && holder.ID != v.ID) && !numbered(out, q) {",

@@ -21,6 +21,7 @@ const (
 	ofService
 	ofAddresses
 	ofNodes
+	ofAcknowledgements
 	ofNetworks
 	ofServices
 	ofSecrets
@@ -38,6 +39,9 @@ var (
 	SecretUsers = Topic{kind: ofSecretUsers} // a service or task may have ceased to use a version of a secret
 	Room        = Topic{kind: ofRoom}        // the tasks for which TakesRoom holds
 )
+
+// Acknowledgements stands for those of all nodes.
+var Acknowledgements = Topic{kind: ofAcknowledgements}
 
 // Addresses stands for the addresses that tasks, slots and services hold on a network, and for its policies.
 func Addresses(id swarmnet.NetworkID) Topic { return Topic{ofAddresses, string(id)} }
@@ -101,7 +105,8 @@ func (c change) wake(id swarmnet.ServiceID) { c.emit(Topic{ofService, string(id)
 
 func (c change) node(id swarmnet.NodeID) {
 	if was, is := c.before.Node(id), c.after.Node(id); was != nil && is != nil && was.Meta.Updated == is.Meta.Updated {
-		return // an acknowledgement
+		c.emit(Acknowledgements)
+		return
 	}
 	c.emit(Nodes)
 	for t := range c.after.TasksByNode(id) {

@@ -132,6 +132,8 @@ type Command struct {
 	//	*Command_CreateNetwork
 	//	*Command_AllocateNetwork
 	//	*Command_RemoveNetwork
+	//	*Command_ChangeSubnets
+	//	*Command_FinishSubnets
 	//	*Command_CreateService
 	//	*Command_UpdateService
 	//	*Command_RollbackService
@@ -476,6 +478,24 @@ func (x *Command) GetRemoveNetwork() string {
 		}
 	}
 	return ""
+}
+
+func (x *Command) GetChangeSubnets() *ChangeSubnets {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ChangeSubnets); ok {
+			return x.ChangeSubnets
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFinishSubnets() *FinishSubnets {
+	if x != nil {
+		if x, ok := x.Command.(*Command_FinishSubnets); ok {
+			return x.FinishSubnets
+		}
+	}
+	return nil
 }
 
 func (x *Command) GetCreateService() *Service {
@@ -913,6 +933,14 @@ type Command_RemoveNetwork struct {
 	RemoveNetwork string `protobuf:"bytes,32,opt,name=remove_network,json=removeNetwork,proto3,oneof"`
 }
 
+type Command_ChangeSubnets struct {
+	ChangeSubnets *ChangeSubnets `protobuf:"bytes,33,opt,name=change_subnets,json=changeSubnets,proto3,oneof"`
+}
+
+type Command_FinishSubnets struct {
+	FinishSubnets *FinishSubnets `protobuf:"bytes,34,opt,name=finish_subnets,json=finishSubnets,proto3,oneof"`
+}
+
 type Command_CreateService struct {
 	CreateService *Service `protobuf:"bytes,40,opt,name=create_service,json=createService,proto3,oneof"`
 }
@@ -1109,6 +1137,10 @@ func (*Command_CreateNetwork) isCommand_Command() {}
 func (*Command_AllocateNetwork) isCommand_Command() {}
 
 func (*Command_RemoveNetwork) isCommand_Command() {}
+
+func (*Command_ChangeSubnets) isCommand_Command() {}
+
+func (*Command_FinishSubnets) isCommand_Command() {}
 
 func (*Command_CreateService) isCommand_Command() {}
 
@@ -2190,6 +2222,126 @@ func (x *AllocateNetwork) GetSubnets() []*Subnet {
 	return nil
 }
 
+type ChangeSubnets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Add           []*IPAMConfig          `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
+	Remove        []*Prefix              `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeSubnets) Reset() {
+	*x = ChangeSubnets{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeSubnets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeSubnets) ProtoMessage() {}
+
+func (x *ChangeSubnets) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeSubnets.ProtoReflect.Descriptor instead.
+func (*ChangeSubnets) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ChangeSubnets) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ChangeSubnets) GetAdd() []*IPAMConfig {
+	if x != nil {
+		return x.Add
+	}
+	return nil
+}
+
+func (x *ChangeSubnets) GetRemove() []*Prefix {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
+}
+
+type FinishSubnets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Subnets       []*Prefix              `protobuf:"bytes,3,rep,name=subnets,proto3" json:"subnets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishSubnets) Reset() {
+	*x = FinishSubnets{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishSubnets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishSubnets) ProtoMessage() {}
+
+func (x *FinishSubnets) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishSubnets.ProtoReflect.Descriptor instead.
+func (*FinishSubnets) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *FinishSubnets) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *FinishSubnets) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *FinishSubnets) GetSubnets() []*Prefix {
+	if x != nil {
+		return x.Subnets
+	}
+	return nil
+}
+
 type UpdateService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2202,7 +2354,7 @@ type UpdateService struct {
 
 func (x *UpdateService) Reset() {
 	*x = UpdateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2366,7 @@ func (x *UpdateService) String() string {
 func (*UpdateService) ProtoMessage() {}
 
 func (x *UpdateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2379,7 @@ func (x *UpdateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateService.ProtoReflect.Descriptor instead.
 func (*UpdateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UpdateService) GetId() string {
@@ -2262,7 +2414,7 @@ type RollbackService struct {
 
 func (x *RollbackService) Reset() {
 	*x = RollbackService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2426,7 @@ func (x *RollbackService) String() string {
 func (*RollbackService) ProtoMessage() {}
 
 func (x *RollbackService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2439,7 @@ func (x *RollbackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackService.ProtoReflect.Descriptor instead.
 func (*RollbackService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RollbackService) GetId() string {
@@ -2317,7 +2469,7 @@ type AllocateService struct {
 
 func (x *AllocateService) Reset() {
 	*x = AllocateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2481,7 @@ func (x *AllocateService) String() string {
 func (*AllocateService) ProtoMessage() {}
 
 func (x *AllocateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2494,7 @@ func (x *AllocateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateService.ProtoReflect.Descriptor instead.
 func (*AllocateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AllocateService) GetId() string {
@@ -2385,7 +2537,7 @@ type SetUpdateStatus struct {
 
 func (x *SetUpdateStatus) Reset() {
 	*x = SetUpdateStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2549,7 @@ func (x *SetUpdateStatus) String() string {
 func (*SetUpdateStatus) ProtoMessage() {}
 
 func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2562,7 @@ func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUpdateStatus.ProtoReflect.Descriptor instead.
 func (*SetUpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetUpdateStatus) GetId() string {
@@ -2446,7 +2598,7 @@ type ReleaseSlot struct {
 
 func (x *ReleaseSlot) Reset() {
 	*x = ReleaseSlot{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2610,7 @@ func (x *ReleaseSlot) String() string {
 func (*ReleaseSlot) ProtoMessage() {}
 
 func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2623,7 @@ func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSlot.ProtoReflect.Descriptor instead.
 func (*ReleaseSlot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReleaseSlot) GetService() string {
@@ -2505,7 +2657,7 @@ type RebalanceService struct {
 
 func (x *RebalanceService) Reset() {
 	*x = RebalanceService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2669,7 @@ func (x *RebalanceService) String() string {
 func (*RebalanceService) ProtoMessage() {}
 
 func (x *RebalanceService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2682,7 @@ func (x *RebalanceService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceService.ProtoReflect.Descriptor instead.
 func (*RebalanceService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RebalanceService) GetId() string {
@@ -2560,7 +2712,7 @@ type PutSecret struct {
 
 func (x *PutSecret) Reset() {
 	*x = PutSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +2724,7 @@ func (x *PutSecret) String() string {
 func (*PutSecret) ProtoMessage() {}
 
 func (x *PutSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +2737,7 @@ func (x *PutSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecret.ProtoReflect.Descriptor instead.
 func (*PutSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PutSecret) GetSecret() *Secret {
@@ -2626,7 +2778,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2638,7 +2790,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2651,7 +2803,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -2680,7 +2832,7 @@ type UpdateFloating struct {
 
 func (x *UpdateFloating) Reset() {
 	*x = UpdateFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2844,7 @@ func (x *UpdateFloating) String() string {
 func (*UpdateFloating) ProtoMessage() {}
 
 func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2857,7 @@ func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloating.ProtoReflect.Descriptor instead.
 func (*UpdateFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpdateFloating) GetId() string {
@@ -2740,7 +2892,7 @@ type MoveFloating struct {
 
 func (x *MoveFloating) Reset() {
 	*x = MoveFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2904,7 @@ func (x *MoveFloating) String() string {
 func (*MoveFloating) ProtoMessage() {}
 
 func (x *MoveFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2917,7 @@ func (x *MoveFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloating.ProtoReflect.Descriptor instead.
 func (*MoveFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MoveFloating) GetId() string {
@@ -2793,7 +2945,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2957,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2970,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -2853,7 +3005,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3017,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3030,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -2905,7 +3057,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3069,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3082,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -2957,7 +3109,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3121,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3134,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -3013,7 +3165,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3177,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3190,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -3083,7 +3235,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3095,7 +3247,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3108,7 +3260,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -3156,7 +3308,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3320,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3333,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -3208,7 +3360,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3372,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3385,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -3267,7 +3419,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3279,7 +3431,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3292,7 +3444,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -3342,7 +3494,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3354,7 +3506,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3367,7 +3519,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -3432,7 +3584,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3444,7 +3596,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3457,7 +3609,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -3492,7 +3644,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3504,7 +3656,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3517,7 +3669,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -3550,7 +3702,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3562,7 +3714,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3575,7 +3727,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -3615,7 +3767,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3627,7 +3779,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3640,7 +3792,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -3711,7 +3863,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +3875,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +3888,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -3976,7 +4128,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4140,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4153,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -4049,7 +4201,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4061,7 +4213,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4074,7 +4226,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -4124,7 +4276,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4288,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4301,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -4185,7 +4337,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4197,7 +4349,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4210,7 +4362,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -4236,7 +4388,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xf0\x1f\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\x86!\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -4274,7 +4426,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"await_node\x18\x19 \x01(\tB\x04\x90\xb5\x18\x04H\x00R\tawaitNode\x12=\n" +
 	"\x0ecreate_network\x18\x1e \x01(\v2\x14.swarmnet.v1.NetworkH\x00R\rcreateNetwork\x12I\n" +
 	"\x10allocate_network\x18\x1f \x01(\v2\x1c.swarmnet.v1.AllocateNetworkH\x00R\x0fallocateNetwork\x12'\n" +
-	"\x0eremove_network\x18  \x01(\tH\x00R\rremoveNetwork\x12=\n" +
+	"\x0eremove_network\x18  \x01(\tH\x00R\rremoveNetwork\x12I\n" +
+	"\x0echange_subnets\x18! \x01(\v2\x1a.swarmnet.v1.ChangeSubnetsB\x04\x90\xb5\x18\x04H\x00R\rchangeSubnets\x12I\n" +
+	"\x0efinish_subnets\x18\" \x01(\v2\x1a.swarmnet.v1.FinishSubnetsB\x04\x90\xb5\x18\x04H\x00R\rfinishSubnets\x12=\n" +
 	"\x0ecreate_service\x18( \x01(\v2\x14.swarmnet.v1.ServiceH\x00R\rcreateService\x12C\n" +
 	"\x0eupdate_service\x18) \x01(\v2\x1a.swarmnet.v1.UpdateServiceH\x00R\rupdateService\x12I\n" +
 	"\x10rollback_service\x18* \x01(\v2\x1c.swarmnet.v1.RollbackServiceH\x00R\x0frollbackService\x12'\n" +
@@ -4382,7 +4536,15 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fAllocateNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03vni\x18\x02 \x01(\rR\x03vni\x12-\n" +
-	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\"g\n" +
+	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\"w\n" +
+	"\rChangeSubnets\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
+	"\x03add\x18\x02 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x03add\x12+\n" +
+	"\x06remove\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\x06remove\"h\n" +
+	"\rFinishSubnets\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12-\n" +
+	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\asubnets\"g\n" +
 	"\rUpdateService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
@@ -4542,7 +4704,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -4564,175 +4726,183 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*AllocateNodeIngress)(nil),   // 17: swarmnet.v1.AllocateNodeIngress
 	(*Acknowledge)(nil),           // 18: swarmnet.v1.Acknowledge
 	(*AllocateNetwork)(nil),       // 19: swarmnet.v1.AllocateNetwork
-	(*UpdateService)(nil),         // 20: swarmnet.v1.UpdateService
-	(*RollbackService)(nil),       // 21: swarmnet.v1.RollbackService
-	(*AllocateService)(nil),       // 22: swarmnet.v1.AllocateService
-	(*SetUpdateStatus)(nil),       // 23: swarmnet.v1.SetUpdateStatus
-	(*ReleaseSlot)(nil),           // 24: swarmnet.v1.ReleaseSlot
-	(*RebalanceService)(nil),      // 25: swarmnet.v1.RebalanceService
-	(*PutSecret)(nil),             // 26: swarmnet.v1.PutSecret
-	(*RemoveSecret)(nil),          // 27: swarmnet.v1.RemoveSecret
-	(*UpdateFloating)(nil),        // 28: swarmnet.v1.UpdateFloating
-	(*MoveFloating)(nil),          // 29: swarmnet.v1.MoveFloating
-	(*ReportFloating)(nil),        // 30: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 31: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 32: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 33: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 34: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 35: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 36: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 37: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 38: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 39: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 40: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 41: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 42: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 43: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 44: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 45: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 46: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 47: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 48: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 49: google.protobuf.Timestamp
-	(*Origin)(nil),                // 50: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 51: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 52: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 53: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 54: swarmnet.v1.Node
-	(*Network)(nil),               // 55: swarmnet.v1.Network
-	(*Service)(nil),               // 56: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 57: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 58: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 59: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 60: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 61: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 62: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 63: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 64: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 65: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 66: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 67: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 68: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 69: swarmnet.v1.Subnet
-	(*ServiceSpec)(nil),           // 70: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 71: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 72: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 73: swarmnet.v1.UpdateStatus
-	(*Secret)(nil),                // 74: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 75: swarmnet.v1.FloatingSpec
-	(*FloatingReport)(nil),        // 76: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 77: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 78: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 79: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 80: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 81: google.protobuf.Duration
-	(*Slot)(nil),                  // 82: swarmnet.v1.Slot
+	(*ChangeSubnets)(nil),         // 20: swarmnet.v1.ChangeSubnets
+	(*FinishSubnets)(nil),         // 21: swarmnet.v1.FinishSubnets
+	(*UpdateService)(nil),         // 22: swarmnet.v1.UpdateService
+	(*RollbackService)(nil),       // 23: swarmnet.v1.RollbackService
+	(*AllocateService)(nil),       // 24: swarmnet.v1.AllocateService
+	(*SetUpdateStatus)(nil),       // 25: swarmnet.v1.SetUpdateStatus
+	(*ReleaseSlot)(nil),           // 26: swarmnet.v1.ReleaseSlot
+	(*RebalanceService)(nil),      // 27: swarmnet.v1.RebalanceService
+	(*PutSecret)(nil),             // 28: swarmnet.v1.PutSecret
+	(*RemoveSecret)(nil),          // 29: swarmnet.v1.RemoveSecret
+	(*UpdateFloating)(nil),        // 30: swarmnet.v1.UpdateFloating
+	(*MoveFloating)(nil),          // 31: swarmnet.v1.MoveFloating
+	(*ReportFloating)(nil),        // 32: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 33: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 34: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 35: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 36: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 37: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 38: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 39: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 40: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 41: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 42: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 43: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 44: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 45: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 46: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 47: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 48: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 49: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 50: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 51: google.protobuf.Timestamp
+	(*Origin)(nil),                // 52: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 53: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 54: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 55: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 56: swarmnet.v1.Node
+	(*Network)(nil),               // 57: swarmnet.v1.Network
+	(*Service)(nil),               // 58: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 59: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 60: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 61: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 62: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 63: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 64: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 65: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 66: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 67: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 68: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 69: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 70: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 71: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 72: swarmnet.v1.IPAMConfig
+	(*ServiceSpec)(nil),           // 73: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 74: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 75: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 76: swarmnet.v1.UpdateStatus
+	(*Secret)(nil),                // 77: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 78: swarmnet.v1.FloatingSpec
+	(*FloatingReport)(nil),        // 79: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 80: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 81: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 82: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 83: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 84: google.protobuf.Duration
+	(*Slot)(nil),                  // 85: swarmnet.v1.Slot
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	49, // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
-	1,  // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	50, // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	51, // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	52, // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
-	3,  // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
-	5,  // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	53, // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
-	4,  // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
-	2,  // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	54, // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
-	6,  // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
-	7,  // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
-	8,  // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
-	10, // 14: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
-	11, // 15: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
-	12, // 16: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
-	13, // 17: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
-	15, // 18: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
-	17, // 19: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
-	18, // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
-	14, // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
-	16, // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	55, // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
-	19, // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	56, // 25: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
-	20, // 26: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	21, // 27: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	22, // 28: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	23, // 29: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	24, // 30: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
-	25, // 31: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	26, // 32: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
-	27, // 33: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	57, // 34: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
-	28, // 35: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
-	29, // 36: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	30, // 37: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
-	58, // 38: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	32, // 39: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	33, // 40: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	34, // 41: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	35, // 42: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	36, // 43: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	31, // 44: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	39, // 45: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	40, // 46: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	37, // 47: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	41, // 48: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	59, // 49: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,  // 50: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	52, // 51: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	60, // 52: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	54, // 53: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	61, // 54: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	62, // 55: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	63, // 56: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	63, // 57: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	64, // 58: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	60, // 59: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	65, // 60: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	66, // 61: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	67, // 62: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	49, // 63: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	68, // 64: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	69, // 65: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	70, // 66: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	71, // 67: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	72, // 68: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	73, // 69: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	74, // 70: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	75, // 71: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	76, // 72: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	49, // 73: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	77, // 74: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	78, // 75: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	79, // 76: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	38, // 77: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	58, // 78: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	77, // 79: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	80, // 80: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	81, // 81: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	80, // 82: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	43, // 83: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	45, // 84: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	51, // 85: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	54, // 86: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	55, // 87: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	56, // 88: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	58, // 89: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	77, // 90: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	46, // 91: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	47, // 92: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	48, // 93: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	59, // 94: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	82, // 95: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	74, // 96: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	57, // 97: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	42, // 98: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	99, // [99:99] is the sub-list for method output_type
-	99, // [99:99] is the sub-list for method input_type
-	99, // [99:99] is the sub-list for extension type_name
-	99, // [99:99] is the sub-list for extension extendee
-	0,  // [0:99] is the sub-list for field type_name
+	51,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	1,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
+	52,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	53,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	54,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	3,   // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
+	5,   // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
+	55,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	4,   // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
+	2,   // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
+	56,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	6,   // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
+	7,   // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
+	8,   // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
+	10,  // 14: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
+	11,  // 15: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
+	12,  // 16: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
+	13,  // 17: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
+	15,  // 18: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
+	17,  // 19: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
+	18,  // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
+	14,  // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
+	16,  // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
+	57,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	19,  // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
+	20,  // 25: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
+	21,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
+	58,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	22,  // 28: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
+	23,  // 29: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	24,  // 30: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	25,  // 31: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	26,  // 32: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
+	27,  // 33: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
+	28,  // 34: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
+	29,  // 35: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
+	59,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	30,  // 37: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
+	31,  // 38: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
+	32,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	60,  // 40: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	34,  // 41: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	35,  // 42: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	36,  // 43: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	37,  // 44: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	38,  // 45: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	33,  // 46: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	41,  // 47: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	42,  // 48: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	39,  // 49: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	43,  // 50: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	61,  // 51: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,   // 52: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	54,  // 53: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	62,  // 54: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	56,  // 55: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	63,  // 56: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	64,  // 57: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	65,  // 58: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	65,  // 59: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	66,  // 60: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	62,  // 61: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	67,  // 62: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	68,  // 63: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	69,  // 64: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	51,  // 65: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	70,  // 66: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	71,  // 67: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	72,  // 68: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	70,  // 69: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	70,  // 70: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	73,  // 71: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	74,  // 72: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	75,  // 73: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	76,  // 74: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	77,  // 75: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	78,  // 76: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	79,  // 77: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	51,  // 78: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	80,  // 79: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	81,  // 80: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	82,  // 81: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	40,  // 82: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	60,  // 83: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	80,  // 84: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	83,  // 85: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	84,  // 86: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	83,  // 87: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	45,  // 88: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	47,  // 89: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	53,  // 90: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	56,  // 91: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	57,  // 92: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	58,  // 93: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	60,  // 94: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	80,  // 95: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	48,  // 96: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	49,  // 97: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	50,  // 98: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	61,  // 99: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	85,  // 100: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	77,  // 101: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	59,  // 102: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	44,  // 103: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	104, // [104:104] is the sub-list for method output_type
+	104, // [104:104] is the sub-list for method input_type
+	104, // [104:104] is the sub-list for extension type_name
+	104, // [104:104] is the sub-list for extension extendee
+	0,   // [0:104] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -4776,6 +4946,8 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_CreateNetwork)(nil),
 		(*Command_AllocateNetwork)(nil),
 		(*Command_RemoveNetwork)(nil),
+		(*Command_ChangeSubnets)(nil),
+		(*Command_FinishSubnets)(nil),
 		(*Command_CreateService)(nil),
 		(*Command_UpdateService)(nil),
 		(*Command_RollbackService)(nil),
@@ -4811,7 +4983,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[44].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[46].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -4833,7 +5005,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   49,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1308,6 +1308,8 @@ type ListNetworksResponse struct {
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Token for the next page. Empty: this is the last page.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Status of each of these networks that has subnets. Empty for a single node.
+	Statuses      []*NetworkStatus `protobuf:"bytes,4,rep,name=statuses,proto3" json:"statuses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1363,6 +1365,168 @@ func (x *ListNetworksResponse) GetNextPageToken() string {
 	return ""
 }
 
+func (x *ListNetworksResponse) GetStatuses() []*NetworkStatus {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
+}
+
+// NetworkStatus tells how full a network is, and what its subnets wait for.
+type NetworkStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Network id.
+	Network string `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
+	// Used addresses of the family with the fewest free ones. Subnets that are being removed do not count.
+	Used float64 `protobuf:"fixed64,2,opt,name=used,proto3" json:"used,omitempty"`
+	// Free addresses of that family, including those that rest.
+	Free float64 `protobuf:"fixed64,3,opt,name=free,proto3" json:"free,omitempty"`
+	// That family is IPv6.
+	Ipv6 bool `protobuf:"varint,4,opt,name=ipv6,proto3" json:"ipv6,omitempty"`
+	// A sentence for each subnet that is being added or removed, and for nodes that cannot use the ingress network.
+	Notes         []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NetworkStatus) Reset() {
+	*x = NetworkStatus{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NetworkStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NetworkStatus) ProtoMessage() {}
+
+func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
+func (*NetworkStatus) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *NetworkStatus) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *NetworkStatus) GetUsed() float64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *NetworkStatus) GetFree() float64 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *NetworkStatus) GetIpv6() bool {
+	if x != nil {
+		return x.Ipv6
+	}
+	return false
+}
+
+func (x *NetworkStatus) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+type UpdateNetworkRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reference to the network.
+	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	// Subnets to add. An entry without a subnet stands for a free IPv4 subnet of the cluster's pools. A subnet that the
+	// network has is kept, even if it was being removed.
+	AddSubnets []*IPAMConfig `protobuf:"bytes,2,rep,name=add_subnets,json=addSubnets,proto3" json:"add_subnets,omitempty"`
+	// Number of free IPv6 subnets to add.
+	AddFreeIpv6 uint32 `protobuf:"varint,3,opt,name=add_free_ipv6,json=addFreeIpv6,proto3" json:"add_free_ipv6,omitempty"`
+	// Subnets to remove. Each family must keep one.
+	RemoveSubnets []*Prefix `protobuf:"bytes,4,rep,name=remove_subnets,json=removeSubnets,proto3" json:"remove_subnets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateNetworkRequest) Reset() {
+	*x = UpdateNetworkRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateNetworkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateNetworkRequest) ProtoMessage() {}
+
+func (x *UpdateNetworkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateNetworkRequest.ProtoReflect.Descriptor instead.
+func (*UpdateNetworkRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *UpdateNetworkRequest) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *UpdateNetworkRequest) GetAddSubnets() []*IPAMConfig {
+	if x != nil {
+		return x.AddSubnets
+	}
+	return nil
+}
+
+func (x *UpdateNetworkRequest) GetAddFreeIpv6() uint32 {
+	if x != nil {
+		return x.AddFreeIpv6
+	}
+	return 0
+}
+
+func (x *UpdateNetworkRequest) GetRemoveSubnets() []*Prefix {
+	if x != nil {
+		return x.RemoveSubnets
+	}
+	return nil
+}
+
 type RemoveNetworkResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1371,7 +1535,7 @@ type RemoveNetworkResponse struct {
 
 func (x *RemoveNetworkResponse) Reset() {
 	*x = RemoveNetworkResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1547,7 @@ func (x *RemoveNetworkResponse) String() string {
 func (*RemoveNetworkResponse) ProtoMessage() {}
 
 func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1560,7 @@ func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNetworkResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNetworkResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 type CreateFloatingAddressRequest struct {
@@ -1409,7 +1573,7 @@ type CreateFloatingAddressRequest struct {
 
 func (x *CreateFloatingAddressRequest) Reset() {
 	*x = CreateFloatingAddressRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1585,7 @@ func (x *CreateFloatingAddressRequest) String() string {
 func (*CreateFloatingAddressRequest) ProtoMessage() {}
 
 func (x *CreateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1598,7 @@ func (x *CreateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateFloatingAddressRequest.ProtoReflect.Descriptor instead.
 func (*CreateFloatingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateFloatingAddressRequest) GetSpec() *FloatingSpec {
@@ -1452,7 +1616,7 @@ type ListFloatingAddressesRequest struct {
 
 func (x *ListFloatingAddressesRequest) Reset() {
 	*x = ListFloatingAddressesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1464,7 +1628,7 @@ func (x *ListFloatingAddressesRequest) String() string {
 func (*ListFloatingAddressesRequest) ProtoMessage() {}
 
 func (x *ListFloatingAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1477,7 +1641,7 @@ func (x *ListFloatingAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFloatingAddressesRequest.ProtoReflect.Descriptor instead.
 func (*ListFloatingAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 type ListFloatingAddressesResponse struct {
@@ -1492,7 +1656,7 @@ type ListFloatingAddressesResponse struct {
 
 func (x *ListFloatingAddressesResponse) Reset() {
 	*x = ListFloatingAddressesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1668,7 @@ func (x *ListFloatingAddressesResponse) String() string {
 func (*ListFloatingAddressesResponse) ProtoMessage() {}
 
 func (x *ListFloatingAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1681,7 @@ func (x *ListFloatingAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFloatingAddressesResponse.ProtoReflect.Descriptor instead.
 func (*ListFloatingAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListFloatingAddressesResponse) GetAddresses() []*FloatingAddress {
@@ -1550,7 +1714,7 @@ type UpdateFloatingAddressRequest struct {
 
 func (x *UpdateFloatingAddressRequest) Reset() {
 	*x = UpdateFloatingAddressRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1726,7 @@ func (x *UpdateFloatingAddressRequest) String() string {
 func (*UpdateFloatingAddressRequest) ProtoMessage() {}
 
 func (x *UpdateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1739,7 @@ func (x *UpdateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloatingAddressRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFloatingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UpdateFloatingAddressRequest) GetRef() string {
@@ -1618,7 +1782,7 @@ type MoveFloatingAddressRequest struct {
 
 func (x *MoveFloatingAddressRequest) Reset() {
 	*x = MoveFloatingAddressRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +1794,7 @@ func (x *MoveFloatingAddressRequest) String() string {
 func (*MoveFloatingAddressRequest) ProtoMessage() {}
 
 func (x *MoveFloatingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +1807,7 @@ func (x *MoveFloatingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloatingAddressRequest.ProtoReflect.Descriptor instead.
 func (*MoveFloatingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MoveFloatingAddressRequest) GetRef() string {
@@ -1668,7 +1832,7 @@ type RemoveFloatingAddressResponse struct {
 
 func (x *RemoveFloatingAddressResponse) Reset() {
 	*x = RemoveFloatingAddressResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1844,7 @@ func (x *RemoveFloatingAddressResponse) String() string {
 func (*RemoveFloatingAddressResponse) ProtoMessage() {}
 
 func (x *RemoveFloatingAddressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1857,7 @@ func (x *RemoveFloatingAddressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFloatingAddressResponse.ProtoReflect.Descriptor instead.
 func (*RemoveFloatingAddressResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 type CreateServiceRequest struct {
@@ -1708,7 +1872,7 @@ type CreateServiceRequest struct {
 
 func (x *CreateServiceRequest) Reset() {
 	*x = CreateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1884,7 @@ func (x *CreateServiceRequest) String() string {
 func (*CreateServiceRequest) ProtoMessage() {}
 
 func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1897,7 @@ func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateServiceRequest.ProtoReflect.Descriptor instead.
 func (*CreateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateServiceRequest) GetSpec() *ServiceSpec {
@@ -1767,7 +1931,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1943,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +1956,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UpdateServiceRequest) GetRef() string {
@@ -1844,7 +2008,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +2020,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +2033,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -1928,7 +2092,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1940,7 +2104,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1953,7 +2117,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListServicesResponse) GetServices() []*Service {
@@ -1989,7 +2153,7 @@ type WaitServiceRequest struct {
 
 func (x *WaitServiceRequest) Reset() {
 	*x = WaitServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2165,7 @@ func (x *WaitServiceRequest) String() string {
 func (*WaitServiceRequest) ProtoMessage() {}
 
 func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2178,7 @@ func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitServiceRequest.ProtoReflect.Descriptor instead.
 func (*WaitServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WaitServiceRequest) GetRef() string {
@@ -2039,7 +2203,7 @@ type RemoveServiceResponse struct {
 
 func (x *RemoveServiceResponse) Reset() {
 	*x = RemoveServiceResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2215,7 @@ func (x *RemoveServiceResponse) String() string {
 func (*RemoveServiceResponse) ProtoMessage() {}
 
 func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2228,7 @@ func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServiceResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 type ServiceLogsRequest struct {
@@ -2085,7 +2249,7 @@ type ServiceLogsRequest struct {
 
 func (x *ServiceLogsRequest) Reset() {
 	*x = ServiceLogsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2261,7 @@ func (x *ServiceLogsRequest) String() string {
 func (*ServiceLogsRequest) ProtoMessage() {}
 
 func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2274,7 @@ func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ServiceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ServiceLogsRequest) GetService() string {
@@ -2173,7 +2337,7 @@ type ServiceLogLine struct {
 
 func (x *ServiceLogLine) Reset() {
 	*x = ServiceLogLine{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2185,7 +2349,7 @@ func (x *ServiceLogLine) String() string {
 func (*ServiceLogLine) ProtoMessage() {}
 
 func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2198,7 +2362,7 @@ func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogLine.ProtoReflect.Descriptor instead.
 func (*ServiceLogLine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ServiceLogLine) GetTask() string {
@@ -2285,7 +2449,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2461,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2474,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListTasksRequest) GetService() string {
@@ -2392,7 +2556,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2568,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2581,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2463,7 +2627,7 @@ type ListEndpointsRequest struct {
 
 func (x *ListEndpointsRequest) Reset() {
 	*x = ListEndpointsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2639,7 @@ func (x *ListEndpointsRequest) String() string {
 func (*ListEndpointsRequest) ProtoMessage() {}
 
 func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2652,7 @@ func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsRequest.ProtoReflect.Descriptor instead.
 func (*ListEndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListEndpointsRequest) GetNetwork() string {
@@ -2526,7 +2690,7 @@ type ListEndpointsResponse struct {
 
 func (x *ListEndpointsResponse) Reset() {
 	*x = ListEndpointsResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2538,7 +2702,7 @@ func (x *ListEndpointsResponse) String() string {
 func (*ListEndpointsResponse) ProtoMessage() {}
 
 func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2551,7 +2715,7 @@ func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsResponse.ProtoReflect.Descriptor instead.
 func (*ListEndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListEndpointsResponse) GetEndpoints() []*Endpoint {
@@ -2598,7 +2762,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2610,7 +2774,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2623,7 +2787,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EventsRequest) GetSince() uint64 {
@@ -2706,7 +2870,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2718,7 +2882,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2731,7 +2895,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Event) GetRevision() uint64 {
@@ -2949,7 +3113,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2961,7 +3125,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2974,7 +3138,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *FieldChange) GetField() string {
@@ -3087,11 +3251,24 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vid_prefixes\x18\x03 \x03(\tR\n" +
 	"idPrefixes\x12#\n" +
 	"\rname_prefixes\x18\x04 \x03(\tR\fnamePrefixes\x12\x16\n" +
-	"\x06labels\x18\x05 \x03(\tR\x06labels\"\x8c\x01\n" +
+	"\x06labels\x18\x05 \x03(\tR\x06labels\"\xc4\x01\n" +
 	"\x14ListNetworksResponse\x120\n" +
 	"\bnetworks\x18\x01 \x03(\v2\x14.swarmnet.v1.NetworkR\bnetworks\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x17\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x126\n" +
+	"\bstatuses\x18\x04 \x03(\v2\x1a.swarmnet.v1.NetworkStatusR\bstatuses\"{\n" +
+	"\rNetworkStatus\x12\x18\n" +
+	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\x01R\x04used\x12\x12\n" +
+	"\x04free\x18\x03 \x01(\x01R\x04free\x12\x12\n" +
+	"\x04ipv6\x18\x04 \x01(\bR\x04ipv6\x12\x14\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\"\xc2\x01\n" +
+	"\x14UpdateNetworkRequest\x12\x10\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\x128\n" +
+	"\vadd_subnets\x18\x02 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\n" +
+	"addSubnets\x12\"\n" +
+	"\radd_free_ipv6\x18\x03 \x01(\rR\vaddFreeIpv6\x12:\n" +
+	"\x0eremove_subnets\x18\x04 \x03(\v2\x13.swarmnet.v1.PrefixR\rremoveSubnets\"\x17\n" +
 	"\x15RemoveNetworkResponse\"M\n" +
 	"\x1cCreateFloatingAddressRequest\x12-\n" +
 	"\x04spec\x18\x01 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\"\x1e\n" +
@@ -3207,7 +3384,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\x9c\x1b\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\xf1\x1b\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -3227,7 +3404,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
 	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
-	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12V\n" +
+	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12S\n" +
+	"\rUpdateNetwork\x12!.swarmnet.v1.UpdateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12V\n" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
@@ -3267,7 +3445,7 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ObjectRef)(nil),                     // 0: swarmnet.v1.ObjectRef
 	(*ReleaseSlotRequest)(nil),            // 1: swarmnet.v1.ReleaseSlotRequest
@@ -3292,198 +3470,207 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*CreateNetworkRequest)(nil),          // 20: swarmnet.v1.CreateNetworkRequest
 	(*ListNetworksRequest)(nil),           // 21: swarmnet.v1.ListNetworksRequest
 	(*ListNetworksResponse)(nil),          // 22: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),         // 23: swarmnet.v1.RemoveNetworkResponse
-	(*CreateFloatingAddressRequest)(nil),  // 24: swarmnet.v1.CreateFloatingAddressRequest
-	(*ListFloatingAddressesRequest)(nil),  // 25: swarmnet.v1.ListFloatingAddressesRequest
-	(*ListFloatingAddressesResponse)(nil), // 26: swarmnet.v1.ListFloatingAddressesResponse
-	(*UpdateFloatingAddressRequest)(nil),  // 27: swarmnet.v1.UpdateFloatingAddressRequest
-	(*MoveFloatingAddressRequest)(nil),    // 28: swarmnet.v1.MoveFloatingAddressRequest
-	(*RemoveFloatingAddressResponse)(nil), // 29: swarmnet.v1.RemoveFloatingAddressResponse
-	(*CreateServiceRequest)(nil),          // 30: swarmnet.v1.CreateServiceRequest
-	(*UpdateServiceRequest)(nil),          // 31: swarmnet.v1.UpdateServiceRequest
-	(*ListServicesRequest)(nil),           // 32: swarmnet.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),          // 33: swarmnet.v1.ListServicesResponse
-	(*WaitServiceRequest)(nil),            // 34: swarmnet.v1.WaitServiceRequest
-	(*RemoveServiceResponse)(nil),         // 35: swarmnet.v1.RemoveServiceResponse
-	(*ServiceLogsRequest)(nil),            // 36: swarmnet.v1.ServiceLogsRequest
-	(*ServiceLogLine)(nil),                // 37: swarmnet.v1.ServiceLogLine
-	(*ListTasksRequest)(nil),              // 38: swarmnet.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),             // 39: swarmnet.v1.ListTasksResponse
-	(*ListEndpointsRequest)(nil),          // 40: swarmnet.v1.ListEndpointsRequest
-	(*ListEndpointsResponse)(nil),         // 41: swarmnet.v1.ListEndpointsResponse
-	(*EventsRequest)(nil),                 // 42: swarmnet.v1.EventsRequest
-	(*Event)(nil),                         // 43: swarmnet.v1.Event
-	(*FieldChange)(nil),                   // 44: swarmnet.v1.FieldChange
-	nil,                                   // 45: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*Service)(nil),                       // 46: swarmnet.v1.Service
-	(*ClusterSpec)(nil),                   // 47: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),         // 48: google.protobuf.FieldMask
-	(Role)(0),                             // 49: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),           // 50: google.protobuf.Duration
-	(*LimitedToken)(nil),                  // 51: swarmnet.v1.LimitedToken
-	(Availability)(0),                     // 52: swarmnet.v1.Availability
-	(NodeState)(0),                        // 53: swarmnet.v1.NodeState
-	(*Node)(nil),                          // 54: swarmnet.v1.Node
-	(*NodeSpec)(nil),                      // 55: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),                   // 56: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                       // 57: swarmnet.v1.Network
-	(*FloatingSpec)(nil),                  // 58: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),               // 59: swarmnet.v1.FloatingAddress
-	(*ServiceSpec)(nil),                   // 60: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),                 // 61: swarmnet.v1.RegistryLogin
-	(ServiceMode)(0),                      // 62: swarmnet.v1.ServiceMode
-	(*timestamppb.Timestamp)(nil),         // 63: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 64: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 65: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 66: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 67: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 68: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 69: swarmnet.v1.Origin
-	(*PutSecretRequest)(nil),              // 70: swarmnet.v1.PutSecretRequest
-	(*ListSecretsRequest)(nil),            // 71: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 72: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 73: swarmnet.v1.RemoveSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 74: swarmnet.v1.SetServiceLoginRequest
-	(*NodeDiff)(nil),                      // 75: swarmnet.v1.NodeDiff
-	(*PutSecretResponse)(nil),             // 76: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 77: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 78: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 79: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 80: swarmnet.v1.SetServiceLoginResponse
+	(*NetworkStatus)(nil),                 // 23: swarmnet.v1.NetworkStatus
+	(*UpdateNetworkRequest)(nil),          // 24: swarmnet.v1.UpdateNetworkRequest
+	(*RemoveNetworkResponse)(nil),         // 25: swarmnet.v1.RemoveNetworkResponse
+	(*CreateFloatingAddressRequest)(nil),  // 26: swarmnet.v1.CreateFloatingAddressRequest
+	(*ListFloatingAddressesRequest)(nil),  // 27: swarmnet.v1.ListFloatingAddressesRequest
+	(*ListFloatingAddressesResponse)(nil), // 28: swarmnet.v1.ListFloatingAddressesResponse
+	(*UpdateFloatingAddressRequest)(nil),  // 29: swarmnet.v1.UpdateFloatingAddressRequest
+	(*MoveFloatingAddressRequest)(nil),    // 30: swarmnet.v1.MoveFloatingAddressRequest
+	(*RemoveFloatingAddressResponse)(nil), // 31: swarmnet.v1.RemoveFloatingAddressResponse
+	(*CreateServiceRequest)(nil),          // 32: swarmnet.v1.CreateServiceRequest
+	(*UpdateServiceRequest)(nil),          // 33: swarmnet.v1.UpdateServiceRequest
+	(*ListServicesRequest)(nil),           // 34: swarmnet.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),          // 35: swarmnet.v1.ListServicesResponse
+	(*WaitServiceRequest)(nil),            // 36: swarmnet.v1.WaitServiceRequest
+	(*RemoveServiceResponse)(nil),         // 37: swarmnet.v1.RemoveServiceResponse
+	(*ServiceLogsRequest)(nil),            // 38: swarmnet.v1.ServiceLogsRequest
+	(*ServiceLogLine)(nil),                // 39: swarmnet.v1.ServiceLogLine
+	(*ListTasksRequest)(nil),              // 40: swarmnet.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),             // 41: swarmnet.v1.ListTasksResponse
+	(*ListEndpointsRequest)(nil),          // 42: swarmnet.v1.ListEndpointsRequest
+	(*ListEndpointsResponse)(nil),         // 43: swarmnet.v1.ListEndpointsResponse
+	(*EventsRequest)(nil),                 // 44: swarmnet.v1.EventsRequest
+	(*Event)(nil),                         // 45: swarmnet.v1.Event
+	(*FieldChange)(nil),                   // 46: swarmnet.v1.FieldChange
+	nil,                                   // 47: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                       // 48: swarmnet.v1.Service
+	(*ClusterSpec)(nil),                   // 49: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),         // 50: google.protobuf.FieldMask
+	(Role)(0),                             // 51: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),           // 52: google.protobuf.Duration
+	(*LimitedToken)(nil),                  // 53: swarmnet.v1.LimitedToken
+	(Availability)(0),                     // 54: swarmnet.v1.Availability
+	(NodeState)(0),                        // 55: swarmnet.v1.NodeState
+	(*Node)(nil),                          // 56: swarmnet.v1.Node
+	(*NodeSpec)(nil),                      // 57: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),                   // 58: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                       // 59: swarmnet.v1.Network
+	(*IPAMConfig)(nil),                    // 60: swarmnet.v1.IPAMConfig
+	(*Prefix)(nil),                        // 61: swarmnet.v1.Prefix
+	(*FloatingSpec)(nil),                  // 62: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 63: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 64: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 65: swarmnet.v1.RegistryLogin
+	(ServiceMode)(0),                      // 66: swarmnet.v1.ServiceMode
+	(*timestamppb.Timestamp)(nil),         // 67: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 68: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 69: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 70: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 71: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 72: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 73: swarmnet.v1.Origin
+	(*PutSecretRequest)(nil),              // 74: swarmnet.v1.PutSecretRequest
+	(*ListSecretsRequest)(nil),            // 75: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 76: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 77: swarmnet.v1.RemoveSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 78: swarmnet.v1.SetServiceLoginRequest
+	(*NodeDiff)(nil),                      // 79: swarmnet.v1.NodeDiff
+	(*PutSecretResponse)(nil),             // 80: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 81: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 82: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 83: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 84: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	4,  // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
-	46, // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
-	47, // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	48, // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	49, // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	50, // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	51, // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	51, // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	45, // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	49, // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	49, // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	52, // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	53, // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	54, // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	48, // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	49, // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	50, // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	51, // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	52, // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	53, // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	53, // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	47, // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	51, // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	51, // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	54, // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	55, // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	56, // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
 	15, // 14: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	55, // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	48, // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	56, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	57, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	58, // 19: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	59, // 20: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	58, // 21: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	48, // 22: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	60, // 23: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	61, // 24: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	60, // 25: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	48, // 26: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	62, // 27: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	46, // 28: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	50, // 29: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	63, // 30: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	63, // 31: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	64, // 32: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	65, // 33: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	66, // 34: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	67, // 35: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	67, // 36: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	63, // 37: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	63, // 38: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	63, // 39: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	68, // 40: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	54, // 41: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	57, // 42: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	46, // 43: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	66, // 44: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	67, // 45: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	59, // 46: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	69, // 47: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	44, // 48: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	5,  // 49: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	6,  // 50: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	7,  // 51: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	9,  // 52: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,  // 53: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	12, // 54: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	14, // 55: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,  // 56: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	17, // 57: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	18, // 58: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,  // 59: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	20, // 60: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	21, // 61: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,  // 62: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	0,  // 63: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	30, // 64: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	31, // 65: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,  // 66: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	2,  // 67: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,  // 68: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	32, // 69: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,  // 70: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	34, // 71: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,  // 72: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	24, // 73: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	25, // 74: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,  // 75: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	27, // 76: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	28, // 77: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,  // 78: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	70, // 79: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	71, // 80: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	72, // 81: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	73, // 82: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	74, // 83: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	36, // 84: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	38, // 85: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	40, // 86: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	42, // 87: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	68, // 88: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	68, // 89: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	8,  // 90: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	10, // 91: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	11, // 92: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	13, // 93: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	16, // 94: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	54, // 95: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	54, // 96: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	19, // 97: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	75, // 98: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	57, // 99: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	22, // 100: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	57, // 101: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	23, // 102: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	46, // 103: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	46, // 104: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	46, // 105: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	3,  // 106: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	46, // 107: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	33, // 108: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	46, // 109: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	46, // 110: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	35, // 111: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	59, // 112: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	26, // 113: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	59, // 114: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	59, // 115: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	59, // 116: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29, // 117: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	76, // 118: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	77, // 119: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	78, // 120: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	79, // 121: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	80, // 122: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	37, // 123: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	39, // 124: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	41, // 125: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	43, // 126: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	88, // [88:127] is the sub-list for method output_type
-	49, // [49:88] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	57, // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	50, // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	58, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	59, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	23, // 19: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
+	60, // 20: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
+	61, // 21: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
+	62, // 22: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	63, // 23: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	62, // 24: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	50, // 25: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	64, // 26: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	65, // 27: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	64, // 28: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	50, // 29: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	66, // 30: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	48, // 31: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	52, // 32: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	67, // 33: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	67, // 34: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	68, // 35: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	69, // 36: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	70, // 37: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	71, // 38: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	71, // 39: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	67, // 40: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	67, // 41: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	67, // 42: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	72, // 43: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	56, // 44: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	59, // 45: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	48, // 46: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	70, // 47: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	71, // 48: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	63, // 49: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	73, // 50: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	46, // 51: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	5,  // 52: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	6,  // 53: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	7,  // 54: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	9,  // 55: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,  // 56: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	12, // 57: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	14, // 58: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,  // 59: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	17, // 60: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	18, // 61: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,  // 62: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	20, // 63: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	21, // 64: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,  // 65: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	24, // 66: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,  // 67: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	32, // 68: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	33, // 69: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,  // 70: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	2,  // 71: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,  // 72: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	34, // 73: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,  // 74: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	36, // 75: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,  // 76: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	26, // 77: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	27, // 78: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,  // 79: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	29, // 80: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	30, // 81: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,  // 82: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	74, // 83: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	75, // 84: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	76, // 85: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	77, // 86: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	78, // 87: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	38, // 88: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	40, // 89: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	42, // 90: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	44, // 91: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	72, // 92: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	72, // 93: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	8,  // 94: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	10, // 95: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	11, // 96: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	13, // 97: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	16, // 98: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	56, // 99: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	56, // 100: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	19, // 101: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	79, // 102: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	59, // 103: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	22, // 104: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	59, // 105: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	59, // 106: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	25, // 107: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	48, // 108: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	48, // 109: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	48, // 110: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	3,  // 111: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	48, // 112: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	35, // 113: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	48, // 114: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	48, // 115: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	37, // 116: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	63, // 117: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	28, // 118: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	63, // 119: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	63, // 120: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	63, // 121: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	31, // 122: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	80, // 123: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	81, // 124: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	82, // 125: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	83, // 126: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	84, // 127: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	39, // 128: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	41, // 129: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	43, // 130: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	45, // 131: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	92, // [92:132] is the sub-list for method output_type
+	52, // [52:92] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -3494,7 +3681,7 @@ func file_swarmnet_v1_control_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
-	file_swarmnet_v1_control_proto_msgTypes[43].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[45].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),
 		(*Event_Network)(nil),
@@ -3509,7 +3696,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -33,6 +33,7 @@ const (
 	Control_CreateNetwork_FullMethodName         = "/swarmnet.v1.Control/CreateNetwork"
 	Control_ListNetworks_FullMethodName          = "/swarmnet.v1.Control/ListNetworks"
 	Control_GetNetwork_FullMethodName            = "/swarmnet.v1.Control/GetNetwork"
+	Control_UpdateNetwork_FullMethodName         = "/swarmnet.v1.Control/UpdateNetwork"
 	Control_RemoveNetwork_FullMethodName         = "/swarmnet.v1.Control/RemoveNetwork"
 	Control_CreateService_FullMethodName         = "/swarmnet.v1.Control/CreateService"
 	Control_UpdateService_FullMethodName         = "/swarmnet.v1.Control/UpdateService"
@@ -128,6 +129,9 @@ type ControlClient interface {
 	ListNetworks(ctx context.Context, in *ListNetworksRequest, opts ...grpc.CallOption) (*ListNetworksResponse, error)
 	// GetNetwork returns a network.
 	GetNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Network, error)
+	// UpdateNetwork adds and removes subnets of an overlay network, which may be in use. Both end after the call: see
+	// Subnet.adding and Subnet.removing. It needs feature level 4.
+	UpdateNetwork(ctx context.Context, in *UpdateNetworkRequest, opts ...grpc.CallOption) (*Network, error)
 	// RemoveNetwork removes a network that no service, task or sandbox uses. If its last tasks are being stopped, it
 	// waits for them, for at most 30 seconds.
 	RemoveNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveNetworkResponse, error)
@@ -333,6 +337,16 @@ func (c *controlClient) GetNetwork(ctx context.Context, in *ObjectRef, opts ...g
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Network)
 	err := c.cc.Invoke(ctx, Control_GetNetwork_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) UpdateNetwork(ctx context.Context, in *UpdateNetworkRequest, opts ...grpc.CallOption) (*Network, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Network)
+	err := c.cc.Invoke(ctx, Control_UpdateNetwork_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -675,6 +689,9 @@ type ControlServer interface {
 	ListNetworks(context.Context, *ListNetworksRequest) (*ListNetworksResponse, error)
 	// GetNetwork returns a network.
 	GetNetwork(context.Context, *ObjectRef) (*Network, error)
+	// UpdateNetwork adds and removes subnets of an overlay network, which may be in use. Both end after the call: see
+	// Subnet.adding and Subnet.removing. It needs feature level 4.
+	UpdateNetwork(context.Context, *UpdateNetworkRequest) (*Network, error)
 	// RemoveNetwork removes a network that no service, task or sandbox uses. If its last tasks are being stopped, it
 	// waits for them, for at most 30 seconds.
 	RemoveNetwork(context.Context, *ObjectRef) (*RemoveNetworkResponse, error)
@@ -787,6 +804,9 @@ func (UnimplementedControlServer) ListNetworks(context.Context, *ListNetworksReq
 }
 func (UnimplementedControlServer) GetNetwork(context.Context, *ObjectRef) (*Network, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetNetwork not implemented")
+}
+func (UnimplementedControlServer) UpdateNetwork(context.Context, *UpdateNetworkRequest) (*Network, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateNetwork not implemented")
 }
 func (UnimplementedControlServer) RemoveNetwork(context.Context, *ObjectRef) (*RemoveNetworkResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveNetwork not implemented")
@@ -1132,6 +1152,24 @@ func _Control_GetNetwork_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).GetNetwork(ctx, req.(*ObjectRef))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_UpdateNetwork_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateNetworkRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).UpdateNetwork(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_UpdateNetwork_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).UpdateNetwork(ctx, req.(*UpdateNetworkRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1634,6 +1672,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetNetwork",
 			Handler:    _Control_GetNetwork_Handler,
+		},
+		{
+			MethodName: "UpdateNetwork",
+			Handler:    _Control_UpdateNetwork_Handler,
 		},
 		{
 			MethodName: "RemoveNetwork",

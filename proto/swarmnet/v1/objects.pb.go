@@ -2267,7 +2267,7 @@ func (x *IPAMConfig) GetAux() map[string][]byte {
 	return nil
 }
 
-// NetworkSpec has the user's settings of a network. They cannot be changed later.
+// NetworkSpec has the user's settings of a network. Only the subnets can be changed later.
 type NetworkSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique name, with at most 63 letters, digits, '-', '_' and '.'. "bridge", "host" and "none" are reserved.
@@ -2287,10 +2287,14 @@ type NetworkSpec struct {
 	Ingress bool `protobuf:"varint,7,opt,name=ingress,proto3" json:"ingress,omitempty"`
 	// The network has an IPv6 subnet as well as an IPv4 subnet.
 	Ipv6 bool `protobuf:"varint,8,opt,name=ipv6,proto3" json:"ipv6,omitempty"`
-	// Requested subnets, at most one of each family. Free subnets are chosen for the others.
+	// Requested subnets. A free one is chosen for a family that has none. Only an overlay network may have several of
+	// one family, from feature level 4 on.
 	Ipam []*IPAMConfig `protobuf:"bytes,9,rep,name=ipam,proto3" json:"ipam,omitempty"`
 	// Traffic between nodes is encrypted by WireGuard. Only for overlay networks. The option "encrypted" sets it, too.
-	Encrypted     bool `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	Encrypted bool `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	// Multicast and broadcast reach the members on all nodes. Only for overlay networks, and not for the ingress network.
+	// The option "multicast" sets it, too.
+	Multicast     bool `protobuf:"varint,11,opt,name=multicast,proto3" json:"multicast,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2395,6 +2399,13 @@ func (x *NetworkSpec) GetEncrypted() bool {
 	return false
 }
 
+func (x *NetworkSpec) GetMulticast() bool {
+	if x != nil {
+		return x.Multicast
+	}
+	return false
+}
+
 // Subnet is a subnet that is assigned to a network.
 type Subnet struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2405,7 +2416,11 @@ type Subnet struct {
 	// Part of the subnet from which addresses are assigned. Absent: the whole subnet.
 	Range *Prefix `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
 	// Addresses that are never assigned, by name.
-	Aux           map[string][]byte `protobuf:"bytes,4,rep,name=aux,proto3" json:"aux,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Aux map[string][]byte `protobuf:"bytes,4,rep,name=aux,proto3" json:"aux,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The nodes are still learning the subnet. It gives out no addresses yet.
+	Adding bool `protobuf:"varint,5,opt,name=adding,proto3" json:"adding,omitempty"`
+	// The subnet gives out no more addresses. It goes when the last one is free and has rested.
+	Removing      bool `protobuf:"varint,6,opt,name=removing,proto3" json:"removing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2468,6 +2483,20 @@ func (x *Subnet) GetAux() map[string][]byte {
 	return nil
 }
 
+func (x *Subnet) GetAdding() bool {
+	if x != nil {
+		return x.Adding
+	}
+	return false
+}
+
+func (x *Subnet) GetRemoving() bool {
+	if x != nil {
+		return x.Removing
+	}
+	return false
+}
+
 // Network is a virtual network.
 type Network struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2479,7 +2508,7 @@ type Network struct {
 	Spec *NetworkSpec `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
 	// VXLAN network identifier. 0: it is not assigned yet, or the network belongs to a single node.
 	Vni uint32 `protobuf:"varint,4,opt,name=vni,proto3" json:"vni,omitempty"`
-	// Assigned subnets, at most one of each family. Those of a new cluster network are assigned after a moment.
+	// Assigned subnets, those of IPv4 first. Those of a new cluster network are assigned after a moment.
 	Subnets []*Subnet `protobuf:"bytes,5,rep,name=subnets,proto3" json:"subnets,omitempty"`
 	// Configuration of the plugins of a cni network, as JSON. Empty for other drivers.
 	Conf string `protobuf:"bytes,6,opt,name=conf,proto3" json:"conf,omitempty"`
@@ -8164,7 +8193,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03aux\x18\x04 \x03(\v2 .swarmnet.v1.IPAMConfig.AuxEntryR\x03aux\x1a6\n" +
 	"\bAuxEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xea\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x8e\x04\n" +
 	"\vNetworkSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.NetworkSpec.LabelsEntryR\x06labels\x12\x16\n" +
@@ -8178,18 +8207,21 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x04ipv6\x18\b \x01(\bR\x04ipv6\x12+\n" +
 	"\x04ipam\x18\t \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x04ipam\x12\"\n" +
 	"\tencrypted\x18\n" +
-	" \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\x1a9\n" +
+	" \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\x12\"\n" +
+	"\tmulticast\x18\v \x01(\bB\x04\x90\xb5\x18\x04R\tmulticast\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x02\n" +
 	"\x06Subnet\x12+\n" +
 	"\x06prefix\x18\x01 \x01(\v2\x13.swarmnet.v1.PrefixR\x06prefix\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\fR\agateway\x12)\n" +
 	"\x05range\x18\x03 \x01(\v2\x13.swarmnet.v1.PrefixR\x05range\x12.\n" +
-	"\x03aux\x18\x04 \x03(\v2\x1c.swarmnet.v1.Subnet.AuxEntryR\x03aux\x1a6\n" +
+	"\x03aux\x18\x04 \x03(\v2\x1c.swarmnet.v1.Subnet.AuxEntryR\x03aux\x12\x1c\n" +
+	"\x06adding\x18\x05 \x01(\bB\x04\x90\xb5\x18\x04R\x06adding\x12 \n" +
+	"\bremoving\x18\x06 \x01(\bB\x04\x90\xb5\x18\x04R\bremoving\x1a6\n" +
 	"\bAuxEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xe7\x01\n" +

@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// These values of --subnet-add stand for a free subnet of IPv4 and of IPv6.
+const freeIPv4, freeIPv6 = "auto", "auto6"
+
+type subnetFlags struct{ add, remove, gateways, ranges, aux []string }
+
+func (a *app) networkUpdateCmd() *cobra.Command {
+	var (
+		f      subnetFlags
+		detach bool
+	)
+	overlays := func(n network) bool { return !n.Local }
+	cmd := &cobra.Command{Use: "update NETWORK", Short: "Add or remove subnets of an overlay network",
+		Args: exactly("NETWORK"),
+		Long: `Add or remove subnets of an overlay network, also of the network ingress. It may be in use: no task
+is restarted, and members of all its subnets reach each other directly.
+
+A new subnet gives out addresses when the nodes have learnt it. The command waits for that, and prints
+the network's subnets.
+
+A removed subnet is closed at once: it gives out no more addresses. It goes by itself when the last
+one is free. The command and "network inspect" say who has one, and how to move them. Adding the
+subnet again opens it.`,
+		Example: `  swarmnet network update --subnet-add auto app
+  swarmnet network update --subnet-add 10.255.0.0/20 ingress
+  swarmnet network update --subnet-rm 10.255.0.0/20 ingress`,
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return a.completeNetworks(overlays)(cmd, args, prefix)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			change, err := f.change()
+			if err != nil {
+				return usageError{err}
+			}
+			return a.changeSubnets(cmd.Context(), args[0], change, detach)
+		}}
+	fl := cmd.Flags()
+	fl.StringArrayVar(&f.add, "subnet-add", nil,
+		"ADDRESS/LENGTH, or auto or auto6 for a free IPv4 or IPv6 subnet; repeatable")
+	fl.StringArrayVar(&f.remove, "subnet-rm", nil, "ADDRESS/LENGTH of a subnet to close and remove; repeatable")
+	fl.StringArrayVar(&f.gateways, "gateway", nil, "gateway address, within one of the new subnets")
+	fl.StringArrayVar(&f.ranges, "ip-range", nil, "part of a new subnet to allocate addresses from")
+	fl.StringArrayVar(&f.aux, "aux-address", nil, "NAME=ADDRESS in a new subnet that is never allocated")
+	fl.BoolVarP(&detach, "detach", "d", false, "do not wait for the nodes")
+	a.mustCompleteFlag(cmd, "subnet-add", completeValues(freeIPv4, freeIPv6))
+	a.mustCompleteFlag(cmd, "subnet-rm", a.completeSubnets)
+	return cmd
+}
+
+func (f subnetFlags) change() (c swarmnet.SubnetChange, err error) {
+	if len(f.add)+len(f.remove) == 0 {
+		return c, fmt.Errorf("nothing to change: give --subnet-add or --subnet-rm")
+	}
+	var named []string
+	for _, s := range f.add {
+		switch _, err := parse.Prefix("subnet-add", s); {
+		case s == freeIPv4:
+			c.Add = append(c.Add, swarmnet.IPAMConfig{})
+		case s == freeIPv6:
+			c.AddFreeIPv6++
+		case err != nil:
+			return c, fmt.Errorf("%w; %s and %s stand for a free one", err, freeIPv4, freeIPv6)
+		default:
+			named = append(named, s)
+		}
+	}
+	if len(named) == 0 && len(f.gateways)+len(f.ranges)+len(f.aux) > 0 {
+		return c, fmt.Errorf("--gateway, --ip-range and --aux-address need --subnet-add ADDRESS/LENGTH")
+	}
+	for _, s := range f.remove {
+		p, err := parse.Prefix("subnet-rm", s)
+		if err != nil {
+			return c, err
+		}
+		c.Remove = append(c.Remove, p)
+	}
+	wishes, err := parse.IPAM(named, f.gateways, f.ranges, f.aux)
+	c.Add = append(wishes, c.Add...)
+	return c, err
+}
+
+func (a *app) changeSubnets(ctx context.Context, ref string, change swarmnet.SubnetChange, detach bool) error {
+	was, err := a.ops().Network(ctx, ref)
+	if err != nil {
+		return err
+	}
+	added, err := a.ops().ChangeSubnets(ctx, was, change)
+	if err != nil {
+		return err
+	}
+	added.Subnets = slices.DeleteFunc(added.Subnets, func(s swarmnet.Subnet) bool { return !s.Adding })
+	a.noteClashes(ctx, added)
+	patience := leastPatience
+	if detach {
+		patience = 0
+	}
+	n, err := a.ops().AwaitSubnets(ctx, was.ID, patience)
+	if err != nil {
+		return err
+	}
+	for _, sub := range n.Subnets {
+		switch {
+		case sub.Adding:
+			fmt.Fprintln(a.stdout, sub.Prefix, "adding")
+		case sub.Removing:
+			fmt.Fprintln(a.stdout, sub.Prefix, "removing")
+		default:
+			fmt.Fprintln(a.stdout, sub.Prefix)
+		}
+	}
+	a.notes(slices.Concat(n.Notes(), n.NearlyFull()))
+	if n.AddsSubnet() && !detach {
+		return fmt.Errorf("the nodes have not learnt the subnet in %v: it opens by itself when they have, or are down",
+			patience)
+	}
+	return nil
+}
+
+// completeSubnets completes the subnets of the network that the command names, or else of all overlay networks.
+func (a *app) completeSubnets(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
+	defer cancel()
+	set, _ := a.ops().Networks(ctx) // without an answer there is nothing to offer
+	var all []string
+	for _, n := range set.All {
+		for _, sub := range n.Subnets {
+			if !n.Local && !sub.Removing && (len(args) == 0 || args[0] == n.Spec.Name) {
+				all = append(all, sub.Prefix.String())
+			}
+		}
+	}
+	return completeValues(all...)(cmd, args, prefix)
+}
+
+func (a *app) notes(lines []string) {
+	for _, line := range lines {
+		a.note(line)
+	}
+}
+
+// noteFullNetworks warns of the networks of a service that are nearly full.
+func (a *app) noteFullNetworks(ctx context.Context, changed ops.Change) {
+	s, _ := wire.ServiceSpecFromProto(changed.GetSpec()) // a spec that this version cannot read gets no note
+	published := slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishIngress })
+	if published || len(s.Networks) > 0 {
+		a.notes(a.ops().FullNetworks(ctx, func(n swarmnet.Network) bool {
+			return published && n.Spec.Ingress || ops.Names(s.Networks, n)
+		}))
+	}
+}

@@ -1,0 +1,115 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ipam"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// Notes returns the managers' sentences about subnets that are being added or removed, and about nodes that cannot use
+// the ingress network.
+func (n Network) Notes() []string { return n.status.GetNotes() }
+
+// NearlyFull returns a warning with its cure if 90 % of the network's addresses are used, and otherwise nothing.
+func (n Network) NearlyFull() []string {
+	room := ipam.Room{Used: n.status.GetUsed(), Free: n.status.GetFree(), IPv6: n.status.GetIpv6()}
+	if !room.NearlyFull() {
+		return nil
+	}
+	return []string{room.Describe(n.Spec.Name) + ": " + room.Cure(n.Spec.Name)}
+}
+
+// ChangeSubnets begins to add and to remove subnets of a network, and returns the network.
+func (c Client) ChangeSubnets(ctx context.Context, n Network, change swarmnet.SubnetChange) (swarmnet.Network, error) {
+	if n.Local {
+		return n.Network, fmt.Errorf("network %s is a %s network of this node: only overlay networks change their subnets",
+			n.Spec.Name, n.Spec.Driver)
+	}
+	control, err := c.control(ctx)
+	if err == nil {
+		err = CheckClusterLevel(ctx, control, swarmnet.SubnetsLevel)
+	}
+	if err != nil {
+		return n.Network, err
+	}
+	m, err := control.UpdateNetwork(ctx, wire.SubnetChangeToProto(string(n.ID), change))
+	if err != nil {
+		return n.Network, err
+	}
+	return wire.NetworkFromProto(m)
+}
+
+// AwaitSubnets waits until the nodes have learnt the new subnets of a network, or until patience is over. It returns
+// the network as it is then.
+func (c Client) AwaitSubnets(ctx context.Context, id swarmnet.NetworkID, patience time.Duration) (Network, error) {
+	for end, pause := time.Now().Add(patience), 20*time.Millisecond; ; pause = min(2*pause, time.Second) {
+		n, err := c.Network(ctx, string(id))
+		if err != nil || !n.AddsSubnet() || !time.Now().Before(end) {
+			return n, err
+		}
+		select {
+		case <-ctx.Done():
+			return n, ctx.Err()
+		case <-time.After(pause):
+		}
+	}
+}
+
+// AddsSubnet reports whether the nodes are still learning a subnet of the network.
+func (n Network) AddsSubnet() bool {
+	return slices.ContainsFunc(n.Subnets, func(s swarmnet.Subnet) bool { return s.Adding })
+}
+
+// FullNetworks returns NearlyFull of the cluster's networks that pick accepts. It gives up soon and without an error,
+// because it serves commands that have succeeded.
+func (c Client) FullNetworks(ctx context.Context, pick func(swarmnet.Network) bool) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil
+	}
+	var set NetworkSet
+	if list, statuses, err := ListNetworks(ctx, control); err != nil || set.add(list, false, statuses) != nil {
+		return nil
+	}
+	for _, n := range set.All {
+		if pick(n.Network) {
+			warnings = append(warnings, n.NearlyFull()...)
+		}
+	}
+	return warnings
+}
+
+// FullNetworksOf is FullNetworks for the networks of a sandbox. It asks no manager about the node's own networks.
+func (c Client) FullNetworksOf(ctx context.Context, local pb.LocalClient, refs []swarmnet.NetworkAttachment) []string {
+	if len(refs) == 0 {
+		return nil
+	}
+	var own NetworkSet
+	r, err := local.ListNetworks(ctx, &pb.ListNetworksRequest{})
+	if err != nil || own.add(r.GetNetworks(), true, nil) != nil {
+		return nil
+	}
+	refs = slices.DeleteFunc(slices.Clone(refs), func(a swarmnet.NetworkAttachment) bool {
+		_, err := own.Find(string(a.Network))
+		return err == nil
+	})
+	if len(refs) == 0 {
+		return nil
+	}
+	return c.FullNetworks(ctx, func(n swarmnet.Network) bool { return Names(refs, n) })
+}
+
+// Names reports whether one of the attachments has the id or the name of a network.
+func Names(list []swarmnet.NetworkAttachment, n swarmnet.Network) bool {
+	return slices.ContainsFunc(list, func(a swarmnet.NetworkAttachment) bool {
+		return a.Network == n.ID || string(a.Network) == n.Spec.Name
+	})
+}

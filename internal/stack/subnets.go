@@ -1,0 +1,92 @@
+package stack
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/compose"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/ipam"
+)
+
+// growth has the subnets that a deploy adds to a network.
+type growth struct {
+	network ops.Network
+	add     []swarmnet.IPAMConfig
+}
+
+func (g growth) change() Change {
+	c := Change{Action: Update, Kind: kindNetwork, Name: g.network.Spec.Name}
+	for _, wish := range g.add {
+		c.Fields = append(c.Fields, Field{Field: "Subnets", New: wish.Subnet.String()})
+	}
+	return c
+}
+
+// planSubnets adds the subnets of the files that a network lacks. It removes none, because somebody may have added them
+// to a full network by hand.
+func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
+	g, name := growth{network: has}, n.Spec.Name
+	named := func(is6 bool) (out []swarmnet.IPAMConfig) {
+		return only(n.Spec.IPAM, func(c swarmnet.IPAMConfig) bool {
+			return c.Subnet.IsValid() && c.Subnet.Addr().Is6() == is6
+		})
+	}
+	for _, is6 := range has.Families() {
+		for _, wish := range named(is6) {
+			sub, _ := has.SubnetOf(wish.Subnet.Addr())
+			want := ipam.Make(wish.Subnet, wish, has.Spec.Internal)
+			switch {
+			case sub.Prefix != wish.Subnet:
+				p.checkSubnets(n.Place, []swarmnet.IPAMConfig{wish})
+				g.add = append(g.add, wish)
+			case sub.Gateway != want.Gateway || sub.Range != want.Range || !maps.Equal(sub.Aux, want.Aux):
+				p.warn(n.Place, "subnet %s of network %s stays as it is, and so differs from the files", sub.Prefix, name)
+			case sub.Removing:
+				g.add = append(g.add, wish)
+			}
+		}
+	}
+	for _, sub := range has.Subnets {
+		wishes := named(sub.Prefix.Addr().Is6())
+		overlaps := func(c swarmnet.IPAMConfig) bool { return c.Subnet.Overlaps(sub.Prefix) }
+		if len(wishes) > 0 && !sub.Removing && !slices.ContainsFunc(wishes, overlaps) {
+			p.warn(n.Place, "network %s keeps its subnet %s: `swarmnet network update --subnet-rm %[2]s %[1]s` removes it",
+				name, sub.Prefix)
+		}
+	}
+	if len(g.add) > 0 {
+		p.growing = append(p.growing, g)
+	}
+}
+
+// checkSubnets refuses subnets that overlap those of the cluster, or those that the plan has so far.
+func (p *Plan) checkSubnets(at compose.Place, wishes []swarmnet.IPAMConfig) {
+	planned := slices.Clone(p.networks)
+	for _, g := range p.growing {
+		planned = append(planned, swarmnet.NetworkSpec{Name: g.network.Spec.Name, IPAM: g.add})
+	}
+	for _, wanted := range wishes {
+		for _, other := range p.cluster.networks {
+			overlaps := func(s swarmnet.Subnet) bool { return s.Prefix.Overlaps(wanted.Subnet) }
+			if !other.Local && slices.ContainsFunc(other.Subnets, overlaps) {
+				p.refuse(at, "subnet %s overlaps network %s: choose another", wanted.Subnet, other.Spec.Name)
+			}
+		}
+		for _, other := range planned {
+			overlaps := func(c swarmnet.IPAMConfig) bool { return c.Subnet.Overlaps(wanted.Subnet) }
+			if slices.ContainsFunc(other.IPAM, overlaps) {
+				p.refuse(at, "subnet %s overlaps network %s: choose another", wanted.Subnet, other.Name)
+			}
+		}
+	}
+}
+
+// FullNetworks returns a warning for each network of the files that is nearly full.
+func (p *Plan) FullNetworks(ctx context.Context) []string {
+	return p.client.FullNetworks(ctx, func(n swarmnet.Network) bool {
+		return slices.ContainsFunc(p.stack.Networks, func(o compose.Network) bool { return o.Spec.Name == n.Spec.Name })
+	})
+}

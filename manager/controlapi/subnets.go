@@ -1,0 +1,86 @@
+package controlapi
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// readForSubnets is read, and refuses a cluster whose networks have one subnet of each family.
+func (s *Server) readForSubnets(ctx context.Context) (*state.State, error) {
+	v, err := s.read(ctx)
+	if err == nil && v.Level() < swarmnet.SubnetsLevel {
+		err = status.Errorf(codes.FailedPrecondition, "further subnets need feature level %d, and the cluster has %d: %v",
+			swarmnet.SubnetsLevel, v.Level(), state.ErrLevel)
+	}
+	return v, err
+}
+
+func (s *Server) UpdateNetwork(ctx context.Context, req *pb.UpdateNetworkRequest) (*pb.Network, error) {
+	change, err := wire.SubnetChangeFromProto(req)
+	if err != nil {
+		return nil, malformed(err)
+	}
+	v, err := s.readForSubnets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v, err = s.update(ctx, v, 0, func(v *state.State) (edit, error) {
+		n, err := found(v.FindNetwork(req.GetRef()))
+		if err != nil {
+			return edit{}, err
+		}
+		add, err := chooseSubnets(v, n, change)
+		return edit{state.ChangeSubnets{ID: n.ID, Add: add, Remove: change.Remove}, n.Meta.Updated}, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	n, err := found(v.FindNetwork(req.GetRef()))
+	return wire.NetworkToProto(n), err
+}
+
+// chooseSubnets returns the subnets to add to a network, with a free one for each that the change does not name.
+func chooseSubnets(v *state.State, n swarmnet.Network, c swarmnet.SubnetChange) ([]swarmnet.IPAMConfig, error) {
+	const tooMany = 1000 // for the limit, and too few to cost anything
+	add := slices.Concat(c.Add, make([]swarmnet.IPAMConfig, min(c.AddFreeIPv6, tooMany)))
+	var taken []netip.Prefix
+	for _, wish := range add {
+		if err := wish.Validate(); err != nil {
+			return nil, status.Error(codes.InvalidArgument, err.Error())
+		}
+		if wish.Subnet.IsValid() {
+			taken = append(taken, wish.Subnet)
+		}
+	}
+	all := swarmnet.NetworkSpec{IPAM: slices.Clone(add)}
+	for _, sub := range n.Subnets {
+		if !slices.Contains(taken, sub.Prefix) {
+			all.IPAM = append(all.IPAM, swarmnet.IPAMConfig{Aux: sub.Aux})
+		}
+	}
+	if err := limits.Network(all).Check(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	for i := range add {
+		if add[i].Subnet.IsValid() {
+			continue
+		}
+		p, ok := v.FreeSubnet(i >= len(c.Add), taken...)
+		if !ok {
+			return nil, status.Error(codes.FailedPrecondition, "the cluster's address pools are used up: name the "+
+				"subnet, or add a pool with `swarmnet cluster update --default-addr-pool`")
+		}
+		add[i].Subnet, taken = p, append(taken, p)
+	}
+	return add, nil
+}

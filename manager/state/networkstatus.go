@@ -1,0 +1,148 @@
+package state
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ipam"
+)
+
+// SubnetBusy reports whether an address of a subnet is held. If none is, it returns the end of the last rest.
+func (s *State) SubnetBusy(network swarmnet.NetworkID, sub swarmnet.Subnet) (until time.Time, held bool) {
+	for range inSubnet(&s.index[byHolder], network, sub) {
+		return until, true
+	}
+	for _, f := range inSubnet(&s.freed, network, sub) {
+		if due := time.Unix(0, f.due).UTC(); due.After(until) {
+			until = due
+		}
+	}
+	return until, false
+}
+
+// Unaware returns the names of the nodes that must still apply the latest subnets of a network. These are the nodes
+// with members, or all nodes for the ingress network. Nodes that are down do not count.
+func (s *State) Unaware(n swarmnet.Network) (names []string) {
+	members := map[swarmnet.NodeID]bool{}
+	for e := range s.EndpointsByNetwork(n.ID) {
+		members[e.Node] = true
+	}
+	for _, st := range []swarmnet.NodeState{swarmnet.NodeReady, swarmnet.NodeDisconnected} {
+		for node := range s.nodesByApplied(st) {
+			if node.Applied >= n.Meta.Updated {
+				break
+			}
+			if members[node.ID] || n.Spec.Ingress && len(node.Ingress) > 0 {
+				names = append(names, node.Name())
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// WhyFull returns the reason why FreeAddr has no address of a family.
+func (s *State) WhyFull(n swarmnet.Network, is6 bool) string {
+	for _, sub := range n.Subnets {
+		if sub.Adding && sub.Prefix.Addr().Is6() == is6 {
+			return fmt.Sprintf("network %s has no free address until the nodes have learnt subnet %s",
+				n.Spec.Name, sub.Prefix)
+		}
+	}
+	cure := "remove tasks or use a larger subnet" // older managers must find the same words
+	if s.Level() >= swarmnet.SubnetsLevel {
+		cure = ipam.Room{IPv6: is6}.Cure(n.Spec.Name)
+	}
+	return fmt.Sprintf("network %s has no free address: %s", n.Spec.Name, cure)
+}
+
+// NetworkNotes returns a sentence for each subnet that is being added or removed, and for the nodes that cannot use the
+// ingress network.
+func (s *State) NetworkNotes(n swarmnet.Network) (out []string) {
+	for _, sub := range n.Subnets {
+		what := fmt.Sprintf("subnet %s of network %s", sub.Prefix, n.Spec.Name)
+		if sub.Removing {
+			out = append(out, what+" is closed, and goes when "+s.describeHolders(n.ID, sub))
+		} else if sub.Adding {
+			nodes := "the nodes"
+			if names := s.Unaware(n); len(names) > 0 {
+				nodes += " " + fewOf(names)
+			}
+			out = append(out, what+" opens when "+nodes+" have learnt it")
+		}
+	}
+	if !n.Spec.Ingress {
+		return out
+	}
+	var without, old []string
+	room, level := s.Room(n), n.AgentLevel()
+	for node := range s.Shared().Nodes() {
+		switch {
+		case !node.Description.VTEP.IsValid():
+		case len(node.Ingress) == 0 && room.Free == 0:
+			without = append(without, node.Name())
+		case node.Description.FeatureLevel < level && expected(*node):
+			old = append(old, node.Name())
+		}
+	}
+	if slices.Sort(without); len(without) > 0 {
+		out = append(out, fmt.Sprintf("network %s has no address for the routing mesh on %s", n.Spec.Name, fewOf(without)))
+	}
+	if slices.Sort(old); len(old) > 0 {
+		out = append(out, fmt.Sprintf("published ports may fail on %s, whose swarmnet is too old for the subnets of "+
+			"network %s: upgrade it", fewOf(old), n.Spec.Name))
+	}
+	return out
+}
+
+// describeHolders says who has addresses in a subnet, and how they get others.
+func (s *State) describeHolders(network swarmnet.NetworkID, sub swarmnet.Subnet) string {
+	names := map[string][]string{} // by Holding.Why
+	for _, holder := range inSubnet(&s.index[byHolder], network, sub) {
+		h := s.holding(holder)
+		t, _ := s.Task(swarmnet.TaskID(h.ID))
+		if v, _ := s.Service(t.Service); h.Why == "endpoint" && t.Slot != 0 {
+			h.Name = s.slotName(swarmnet.Slot{Service: t.Service, Number: t.Slot}) // without the long id
+			if v.Spec.KeepAddresses && v.On(network) {
+				h.Why = "slot"
+			}
+		}
+		names[h.Why] = append(names[h.Why], h.Name)
+	}
+	var parts []string
+	for _, kind := range [][3]string{
+		{"endpoint", "tasks", "`swarmnet service update --force`"},
+		{"vip", "services", "`swarmnet service update --endpoint-mode dnsrr`, then `vip`"},
+		{"slot", "slots", "`swarmnet service update --keep-addresses=false --force`"},
+		{"sandbox", "sandboxes", "`swarmnet network disconnect`, then `connect`"},
+		{"node", "nodes", "`swarmnet cluster leave`, then `join`"},
+	} {
+		if list := names[kind[0]]; len(list) > 0 {
+			slices.Sort(list)
+			parts = append(parts, fmt.Sprintf("%s %s (%s)", kind[1], fewOf(list), kind[2]))
+		}
+	}
+	if len(parts) == 0 {
+		return "its last addresses have rested"
+	}
+	return "these have other addresses: " + strings.Join(parts, "; ")
+}
+
+// FreeSubnet returns a subnet of the cluster's pools that overlaps neither a network nor one of taken. It prefers one
+// that overlaps no route of a node. A family without a pool has the default one, for IPv6 unique local addresses.
+func (s *State) FreeSubnet(is6 bool, taken ...netip.Prefix) (netip.Prefix, bool) {
+	c, _ := s.Cluster()
+	pools := c.Spec.AddrPools
+	if !slices.ContainsFunc(pools, func(p swarmnet.AddrPool) bool { return p.Base.Addr().Is6() == is6 }) {
+		pools = append(swarmnet.DefaultClusterSpec().AddrPools, ipam.ULA("cluster", string(c.ID)))
+	}
+	var routes []netip.Prefix
+	for n := range s.Shared().Nodes() {
+		routes = append(routes, n.Description.Routes...)
+	}
+	return ipam.NextBeside(pools, is6, slices.AppendSeq(slices.Clip(taken), s.Shared().Subnets()), routes)
+}
