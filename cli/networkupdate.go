@@ -158,7 +158,8 @@ func (a *app) notes(lines []string) {
 // noteFullNetworks warns of the networks of a service that are nearly full.
 func (a *app) noteFullNetworks(ctx context.Context, changed ops.Change) {
 	s, _ := wire.ServiceSpecFromProto(changed.GetSpec()) // a spec that this version cannot read gets no note
-	published := slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishIngress })
+	onMesh := func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishIngress }
+	published := slices.ContainsFunc(s.Ports, onMesh)
 	if published || len(s.Networks) > 0 {
 		a.notes(a.ops().FullNetworks(ctx, func(n swarmnet.Network) bool {
 			return published && n.Spec.Ingress || ops.Names(s.Networks, n)

@@ -72,7 +72,8 @@ func capacity(f Facts) (out []Finding) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Rooms)) {
 		if r := f.Rooms[name]; r.NearlyFull() {
-			out = append(out, Finding{"capacity", Note, r.Describe(name) + ": at the limit, new tasks wait", r.Cure(name)})
+			found := r.Describe(name) + ": at the limit, new tasks wait"
+			out = append(out, Finding{"capacity", Note, found, r.Cure(name)})
 		}
 	}
 	nodes := len(f.Nodes)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -94,9 +93,9 @@ func TestFeedEndsWithItsLastReader(t *testing.T) {
 }
 
 func TestFullNetworksAreProblems(t *testing.T) {
-	for free, want := range map[float64]level{10: good, 9: warning, 0: failed} {
+	for free, want := range map[float64]level{11: good, 10: warning, 0: failed} {
 		h := health{level: good}
-		if h.checkPool(netip.MustParsePrefix("10.0.0.0/24"), 100-free, free); h.level != want {
+		if h.checkRoom("app", ipam.Room{Used: 100 - free, Free: free}); h.level != want {
 			t.Errorf("%v of 100 are free: %v, want %v", free, h.level, want)
 		}
 	}

@@ -108,5 +108,6 @@ func (g *given) overrides(r nl.Route, links []nl.Link, have, all []nl.Route) boo
 		_, known := g.Interfaces[l.Index]
 		return l.Index == r.Index && known && !l.Up
 	}
-	return slices.ContainsFunc(g.Routes, removed) || slices.ContainsFunc(all, replaced) || slices.ContainsFunc(links, down)
+	return slices.ContainsFunc(g.Routes, removed) || slices.ContainsFunc(all, replaced) ||
+		slices.ContainsFunc(links, down)
 }

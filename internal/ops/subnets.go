@@ -28,8 +28,8 @@ func (n Network) NearlyFull() []string {
 // ChangeSubnets begins to add and to remove subnets of a network, and returns the network.
 func (c Client) ChangeSubnets(ctx context.Context, n Network, change swarmnet.SubnetChange) (swarmnet.Network, error) {
 	if n.Local {
-		return n.Network, fmt.Errorf("network %s is a %s network of this node: only overlay networks change their subnets",
-			n.Spec.Name, n.Spec.Driver)
+		return n.Network, fmt.Errorf("network %s is a %s network of this node: "+
+			"only overlay networks change their subnets", n.Spec.Name, n.Spec.Driver)
 	}
 	control, err := c.control(ctx)
 	if err == nil {

@@ -43,7 +43,8 @@ func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
 				p.checkSubnets(n.Place, []swarmnet.IPAMConfig{wish})
 				g.add = append(g.add, wish)
 			case sub.Gateway != want.Gateway || sub.Range != want.Range || !maps.Equal(sub.Aux, want.Aux):
-				p.warn(n.Place, "subnet %s of network %s stays as it is, and so differs from the files", sub.Prefix, name)
+				p.warn(n.Place, "subnet %s of network %s stays as it is, and so differs from the files",
+					sub.Prefix, name)
 			case sub.Removing:
 				g.add = append(g.add, wish)
 			}
@@ -53,8 +54,8 @@ func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
 		wishes := named(sub.Prefix.Addr().Is6())
 		overlaps := func(c swarmnet.IPAMConfig) bool { return c.Subnet.Overlaps(sub.Prefix) }
 		if len(wishes) > 0 && !sub.Removing && !slices.ContainsFunc(wishes, overlaps) {
-			p.warn(n.Place, "network %s keeps its subnet %s: `swarmnet network update --subnet-rm %[2]s %[1]s` removes it",
-				name, sub.Prefix)
+			p.warn(n.Place, "network %s keeps its subnet %s: "+
+				"`swarmnet network update --subnet-rm %[2]s %[1]s` removes it", name, sub.Prefix)
 		}
 	}
 	if len(g.add) > 0 {

@@ -19,7 +19,8 @@ import (
 func (s *Server) readForSubnets(ctx context.Context) (*state.State, error) {
 	v, err := s.read(ctx)
 	if err == nil && v.Level() < swarmnet.SubnetsLevel {
-		err = status.Errorf(codes.FailedPrecondition, "further subnets need feature level %d, and the cluster has %d: %v",
+		err = status.Errorf(codes.FailedPrecondition,
+			"further subnets need feature level %d, and the cluster has %d: %v",
 			swarmnet.SubnetsLevel, v.Level(), state.ErrLevel)
 	}
 	return v, err

@@ -102,7 +102,8 @@ func removeSubnet(n *swarmnet.Network, p netip.Prefix) *Rejection {
 		for _, sub := range n.Subnets {
 			has = append(has, sub.Prefix.String())
 		}
-		return reject(FailedPrecondition, "network %s has no subnet %s: it has %s", n.Spec.Name, p, fewOf(has)).about(*n)
+		return reject(FailedPrecondition, "network %s has no subnet %s: it has %s",
+			n.Spec.Name, p, fewOf(has)).about(*n)
 	}
 	n.Subnets[i].Adding, n.Subnets[i].Removing = false, true
 	n.Spec.IPAM = slices.DeleteFunc(n.Spec.IPAM, func(c swarmnet.IPAMConfig) bool { return c.Subnet == p })

@@ -90,7 +90,8 @@ func (s *State) NetworkNotes(n swarmnet.Network) (out []string) {
 		}
 	}
 	if slices.Sort(without); len(without) > 0 {
-		out = append(out, fmt.Sprintf("network %s has no address for the routing mesh on %s", n.Spec.Name, fewOf(without)))
+		out = append(out, fmt.Sprintf("network %s has no address for the routing mesh on %s",
+			n.Spec.Name, fewOf(without)))
 	}
 	if slices.Sort(old); len(old) > 0 {
 		out = append(out, fmt.Sprintf("published ports may fail on %s, whose swarmnet is too old for the subnets of "+

@@ -81,7 +81,7 @@ func (c *conns) announce(d overlay.Desired, moved []overlay.Object) error {
 	var list []nl.Neigh
 	links := map[way][]int{}
 	for _, o := range moved {
-		// With multicast, the VXLAN device would pass a neighbour advertisement on to all nodes. It never does so with ARP.
+		// With multicast, the VXLAN device would pass a neighbour advertisement on to all nodes, though no ARP.
 		floods := func(n overlay.Network) bool { return n.VNI == o.VNI && n.Multicast }
 		w := way{o.VNI, o.Addr.Is6() && slices.ContainsFunc(d.Networks, floods)}
 		if _, known := links[w]; !known {

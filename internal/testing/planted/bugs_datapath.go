@@ -93,10 +93,10 @@ func dataPathBugs() []Bug {
 		Why:  "A port answers over IPv6 where a task happens to be, and leads nowhere elsewhere.",
 	}, {
 		Name: "ipam-family-order", File: "ipam/pool.go",
-		Old:  "			out[0] = c",
-		New:  "			out[len(out)-1] = c",
+		Old:  "		return append(of(false), of(true)...)",
+		New:  "		return append(of(true), of(false)...)",
 		Test: Test{"ipam", "TestWishes"},
-		Why:  "A network that names its IPv4 subnet loses its IPv6 one.",
+		Why:  "A network gets a free subnet of the wrong family.",
 	}, {
 		Name: "ingress-drop-tie-break", File: "ingress/mesh.go",
 		Old:  "		case first < 0 || first == 0 && have.Mode < p.Mode:",

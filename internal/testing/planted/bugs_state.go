@@ -17,8 +17,8 @@ func stateBugs() []Bug {
 		Why:  "An address is given to another while old neighbours still have it in their tables.",
 	}, {
 		Name: "state-plan-resting-address", File: dir + "/address.go",
-		Old:  "		if at.After(now) {\n			return netip.Addr{}, at\n		}\n",
-		New:  "		_, _ = at, now\n",
+		Old:  "	if due.After(now) {\n		return netip.Addr{}, due\n	}\n",
+		New:  "	_ = now\n",
 		Test: Test{dir, "TestPoolWaitsForARest"},
 		Why:  "The allocator proposes addresses that still rest, over and over.",
 	}, {
