@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -75,6 +76,8 @@ func (f subnetFlags) change() (c swarmnet.SubnetChange, err error) {
 			c.Add = append(c.Add, swarmnet.IPAMConfig{})
 		case s == freeIPv6:
 			c.AddFreeIPv6++
+		case err != nil && strings.Contains(s, "/"):
+			return c, err
 		case err != nil:
 			return c, fmt.Errorf("%w; %s and %s stand for a free one", err, freeIPv4, freeIPv6)
 		default:

@@ -47,6 +47,10 @@ func TestE2EMulticast(t *testing.T) {
 		})
 	}
 	member("n1", "a", "10.77.0.2")
+	// If fabrics passed their announcements on, each new member would cost a packet for each pair of nodes.
+	const fabric = "nsenter --net=/run/swarmnet/netns/fabric "
+	c.bash("n1", fabric+`nft 'table bridge test { chain out { type filter hook output priority 0
+		oifname vx-7001 icmpv6 type nd-neighbor-advert counter; }; }'`)
 	member("n2", "b", "10.77.0.3")
 	c.must("n1", "network", "update", "--subnet-add", "10.78.0.0/24", "group")
 	member("n2", "c", "10.78.0.2")
@@ -54,12 +58,13 @@ func TestE2EMulticast(t *testing.T) {
 	reaches("n1", "a", 4, "a,b,c,d")
 	reaches("n3", "d", 4, "a,b,c,d")
 	c.bash("n1", "swarmnet trace a 239.1.2.3", "members of network group on n1, n2, n3")
+	c.bash("n1", fabric+"nft list table bridge test", "counter packets 0 ")
 
-	const entries = "nsenter --net=/run/swarmnet/netns/fabric bridge fdb show dev vx-7001 | grep -c ^00:00:00:00:00:00"
+	const entries = fabric + "bridge fdb show dev vx-7001 | grep -c ^00:00:00:00:00:00"
 	c.must("n2", "rm", "-f", "b")
 	c.must("n3", "rm", "-f", "d")
 	c.awaitOutput("n1", entries, "^1$")
-	c.bash("n1", "nsenter --net=/run/swarmnet/netns/fabric bridge fdb del 00:00:00:00:00:00 dev vx-7001")
+	c.bash("n1", fabric+"bridge fdb del 00:00:00:00:00:00 dev vx-7001")
 	reaches("n1", "a", 2, "a,c")
 	c.agree(three...)
 	c.sawOnlyWireGuard(wire)

@@ -64,6 +64,9 @@ func (c cluster) servedBy(node string, six bool, tasks int) {
 
 // A full /28 gets further subnets of both families and loses one again, while clients inside and outside go on asking.
 func TestE2ENetworkGrows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
 	t.Parallel()
 	c := upShortRests(t, 1)
 	do := func(line string, pieces ...string) { c.bash("n1", "swarmnet "+line+" 2>&1", pieces...) }
@@ -112,6 +115,9 @@ func TestE2ENetworkGrows(t *testing.T) {
 
 // A node that finds the ingress network full takes part in the mesh when that has another subnet.
 func TestE2EIngressGrows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
 	t.Parallel()
 	c := upShortRests(t, 0)
 	do := func(line string, pieces ...string) { c.bash("n1", "swarmnet "+line+" 2>&1", pieces...) }

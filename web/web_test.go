@@ -13,6 +13,8 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/swarmnet/swarmnet/ipam"
 )
 
 func TestWhoMayRequestWhat(t *testing.T) {

@@ -16,6 +16,7 @@ func (s *State) SubnetBusy(network swarmnet.NetworkID, sub swarmnet.Subnet) (unt
 	for range inSubnet(&s.index[byHolder], network, sub) {
 		return until, true
 	}
+	until = s.policyAwaits(network)
 	for _, f := range inSubnet(&s.freed, network, sub) {
 		if due := time.Unix(0, f.due).UTC(); due.After(until) {
 			until = due
