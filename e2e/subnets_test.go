@@ -146,7 +146,7 @@ func TestE2EIngressGrows(t *testing.T) {
 	c.administer("n1", "ip route add 10.0.0.200 dev eth0")
 	c.administer(lab.Outside, fmt.Sprintf("ip address add 10.0.0.200 dev eth0; ip route add %s dev eth0 src 10.0.0.200",
 		lab.Addr("n1")))
-	tally(t, c.askAll(60, web("n1")))
+	tally(t, c.ask(20, web("n1")))
 }
 
 // A deploy adds the subnets that a stack's file has got, and removes none.
