@@ -94,6 +94,7 @@ func TestE2ENetworkGrows(t *testing.T) {
 	c.seenBy("http://[fd07::3]", 15)
 	c.seenBy("http://late", 1)
 	c.servedBy("n2", false, 15)
+	c.servedBy("n1", true, 15)
 	c.bash("n2", "swarmnet run --rm --network app -- swarmnet probe ask --count 20 http://web", `"10.7.1.`)
 	c.agree("n1", "n2")
 
