@@ -38,8 +38,9 @@ type FloatingAddress struct {
 // FloatingMove is the last request to move a floating address. The nodes act once on each Number.
 type FloatingMove struct {
 	Number uint64
-	From   NodeID // the holder at the time of the request
-	To     NodeID // empty: any node but From
+	From   NodeID    // the holder at the time of the request
+	To     NodeID    // empty: any node but From
+	At     time.Time // of the request
 }
 
 // FloatingReport says that a node holds a floating address, or why it cannot take one that has no holder.

@@ -144,7 +144,7 @@ func (c MoveFloating) apply(x *tx) *Rejection {
 	if c.To == holder.Node {
 		return nil
 	}
-	a.Move = swarmnet.FloatingMove{Number: a.Move.Number + 1, From: holder.Node, To: c.To}
+	a.Move = swarmnet.FloatingMove{Number: a.Move.Number + 1, From: holder.Node, To: c.To, At: x.m.At}
 	put(x, a)
 	return nil
 }

@@ -34,7 +34,9 @@ func FloatingAddressToProto(a swarmnet.FloatingAddress) *pb.FloatingAddress {
 		Reports: FloatingReportsToProto(a.Reports),
 	}
 	if a.Move != (swarmnet.FloatingMove{}) {
-		m.Move = &pb.FloatingMove{Number: a.Move.Number, From: string(a.Move.From), To: string(a.Move.To)}
+		m.Move = &pb.FloatingMove{
+			Number: a.Move.Number, From: string(a.Move.From), To: string(a.Move.To), At: timeTo(a.Move.At),
+		}
 	}
 	return m
 }
@@ -50,6 +52,7 @@ func (d *decoder) floatingAddress(m *pb.FloatingAddress) swarmnet.FloatingAddres
 		ID: swarmnet.FloatingID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.floatingSpec(m.GetSpec()),
 		Move: swarmnet.FloatingMove{
 			Number: move.GetNumber(), From: swarmnet.NodeID(move.GetFrom()), To: swarmnet.NodeID(move.GetTo()),
+			At: d.time("move.at", move.GetAt()),
 		},
 		Reports: d.floatingReports(m.GetReports()),
 	}

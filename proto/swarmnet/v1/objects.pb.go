@@ -7313,7 +7313,9 @@ type FloatingMove struct {
 	// Id of the node that held it at the time of the request.
 	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	// Id of the node that shall hold it. Empty: any other.
-	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// Time of the request.
+	At            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7367,6 +7369,13 @@ func (x *FloatingMove) GetTo() string {
 		return x.To
 	}
 	return ""
+}
+
+func (x *FloatingMove) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
 }
 
 // FloatingReport says that a node holds a floating address, or why it cannot take one that has no holder.
@@ -8660,11 +8669,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12-\n" +
 	"\x04spec\x18\x03 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\x12-\n" +
 	"\x04move\x18\x04 \x01(\v2\x19.swarmnet.v1.FloatingMoveR\x04move\x125\n" +
-	"\areports\x18\x05 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"J\n" +
+	"\areports\x18\x05 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"v\n" +
 	"\fFloatingMove\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"\xc5\x01\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12*\n" +
+	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\xc5\x01\n" +
 	"\x0eFloatingReport\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x120\n" +
@@ -9135,30 +9145,31 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	82,  // 152: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
 	84,  // 153: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
 	85,  // 154: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	104, // 155: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	56,  // 156: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 157: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	38,  // 158: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	37,  // 159: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 160: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	86,  // 161: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	35,  // 162: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	37,  // 163: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 164: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	66,  // 165: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	104, // 166: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	104, // 167: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	88,  // 168: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	89,  // 169: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	37,  // 170: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	91,  // 171: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	29,  // 172: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	105, // 173: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	174, // [174:174] is the sub-list for method output_type
-	174, // [174:174] is the sub-list for method input_type
-	174, // [174:174] is the sub-list for extension type_name
-	174, // [174:174] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	104, // 155: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	104, // 156: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	56,  // 157: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 158: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	38,  // 159: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	37,  // 160: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 161: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	86,  // 162: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	35,  // 163: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	37,  // 164: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 165: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	66,  // 166: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	104, // 167: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	104, // 168: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	88,  // 169: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	89,  // 170: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	37,  // 171: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	91,  // 172: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	29,  // 173: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	105, // 174: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	175, // [175:175] is the sub-list for method output_type
+	175, // [175:175] is the sub-list for method input_type
+	175, // [175:175] is the sub-list for extension type_name
+	175, // [175:175] is the sub-list for extension extendee
+	0,   // [0:175] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
