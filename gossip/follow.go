@@ -62,7 +62,7 @@ func (t *Table) follows(owner swarmnet.NodeID, n swarmnet.NetworkID) bool {
 // showBatch updates the view for a batch that is about to extend a chain.
 func (t *Table) showBatch(c *chain, b *Batch) {
 	if b.From == 0 && len(c.batches) > 0 {
-		absent := c.rows(func(k RowKey) bool { return k.Kind == alarmKind || t.follows(c.owner, k.Network) })
+		absent := c.rows(func(k RowKey) bool { return k.Kind != EndpointKind || t.follows(c.owner, k.Network) })
 		for _, ch := range b.Changes {
 			delete(absent, ch.Key)
 		}
@@ -75,10 +75,13 @@ func (t *Table) showBatch(c *chain, b *Batch) {
 	}
 }
 
-// show updates the view and the alarms for one change.
+// show updates the view, the alarms and the rows of floating addresses for one change.
 func (t *Table) show(owner swarmnet.NodeID, ch Change) {
 	if ch.Key.Kind == alarmKind {
 		t.noteAlarm(owner, ch)
+	}
+	if ch.Key.Kind == floatingKind {
+		t.noteFloating(owner, ch)
 	}
 	if ch.Key.Kind != EndpointKind || !t.follows(owner, ch.Key.Network) {
 		return

@@ -15,6 +15,7 @@ const (
 	EndpointKind Kind = iota + 1 // Name is an endpoint id; the value is an EndpointState
 	PeerKind                     // Name is a node id
 	alarmKind                    // see alarm.go
+	floatingKind                 // see floating.go
 )
 
 // RowKey identifies a row of an owner.

@@ -44,6 +44,7 @@ type Table struct {
 	local    localRows
 	followed followed
 	alarms   map[Way]int
+	floating FloatingRows
 }
 
 // chain is the state of one owner: a whole state and the changes after it.

@@ -34,6 +34,21 @@ func (m *Member) Alarms() map[gossip.Way]int {
 	return m.speaker.Alarms()
 }
 
+// SetFloating publishes or removes a row: see gossip.Table.SetFloating. It does nothing before Configure.
+func (m *Member) SetFloating(id swarmnet.FloatingID, value []byte) {
+	m.changeRow(func(s *gossip.Speaker) error { return s.SetFloating(id, value) }, func() {})
+}
+
+// Floating returns the rows about floating addresses.
+func (m *Member) Floating() gossip.FloatingRows {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.speaker == nil {
+		return nil
+	}
+	return m.speaker.Floating()
+}
+
 // changeRow changes a row of this node. Before there is a table, it changes the rows with which the table will start.
 func (m *Member) changeRow(change func(*gossip.Speaker) error, early func()) {
 	m.mu.Lock()

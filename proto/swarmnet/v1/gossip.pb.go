@@ -34,6 +34,8 @@ const (
 	GossipTable_GOSSIP_TABLE_PEER GossipTable = 2
 	// The key is "vxlan" or "wireguard", and the value a GossipAlarm.
 	GossipTable_GOSSIP_TABLE_ALARM GossipTable = 3
+	// The key is the id of a floating address, and the value a GossipFloating.
+	GossipTable_GOSSIP_TABLE_FLOATING GossipTable = 4
 )
 
 // Enum value maps for GossipTable.
@@ -43,12 +45,14 @@ var (
 		1: "GOSSIP_TABLE_ENDPOINT",
 		2: "GOSSIP_TABLE_PEER",
 		3: "GOSSIP_TABLE_ALARM",
+		4: "GOSSIP_TABLE_FLOATING",
 	}
 	GossipTable_value = map[string]int32{
 		"GOSSIP_TABLE_UNSPECIFIED": 0,
 		"GOSSIP_TABLE_ENDPOINT":    1,
 		"GOSSIP_TABLE_PEER":        2,
 		"GOSSIP_TABLE_ALARM":       3,
+		"GOSSIP_TABLE_FLOATING":    4,
 	}
 )
 
@@ -133,6 +137,62 @@ func (x GossipEndpointState) Number() protoreflect.EnumNumber {
 // Deprecated: Use GossipEndpointState.Descriptor instead.
 func (GossipEndpointState) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{1}
+}
+
+// GossipFloatingState is a node's part in a floating address.
+type GossipFloatingState int32
+
+const (
+	GossipFloatingState_GOSSIP_FLOATING_STATE_UNSPECIFIED GossipFloatingState = 0
+	// The node answers for the address.
+	GossipFloatingState_GOSSIP_FLOATING_STATE_HOLDING GossipFloatingState = 1
+	// It does so until another node takes the address.
+	GossipFloatingState_GOSSIP_FLOATING_STATE_OFFERING GossipFloatingState = 2
+	// It has held the address, and may still carry connections.
+	GossipFloatingState_GOSSIP_FLOATING_STATE_RELEASED GossipFloatingState = 3
+)
+
+// Enum value maps for GossipFloatingState.
+var (
+	GossipFloatingState_name = map[int32]string{
+		0: "GOSSIP_FLOATING_STATE_UNSPECIFIED",
+		1: "GOSSIP_FLOATING_STATE_HOLDING",
+		2: "GOSSIP_FLOATING_STATE_OFFERING",
+		3: "GOSSIP_FLOATING_STATE_RELEASED",
+	}
+	GossipFloatingState_value = map[string]int32{
+		"GOSSIP_FLOATING_STATE_UNSPECIFIED": 0,
+		"GOSSIP_FLOATING_STATE_HOLDING":     1,
+		"GOSSIP_FLOATING_STATE_OFFERING":    2,
+		"GOSSIP_FLOATING_STATE_RELEASED":    3,
+	}
+)
+
+func (x GossipFloatingState) Enum() *GossipFloatingState {
+	p := new(GossipFloatingState)
+	*p = x
+	return p
+}
+
+func (x GossipFloatingState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GossipFloatingState) Descriptor() protoreflect.EnumDescriptor {
+	return file_swarmnet_v1_gossip_proto_enumTypes[2].Descriptor()
+}
+
+func (GossipFloatingState) Type() protoreflect.EnumType {
+	return &file_swarmnet_v1_gossip_proto_enumTypes[2]
+}
+
+func (x GossipFloatingState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GossipFloatingState.Descriptor instead.
+func (GossipFloatingState) EnumDescriptor() ([]byte, []int) {
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
 }
 
 // GossipEndpoint is the value of an endpoint's row.
@@ -226,6 +286,87 @@ func (x *GossipAlarm) GetSize() uint32 {
 	return 0
 }
 
+// GossipFloating is the row of a holder or former holder of a floating address.
+type GossipFloating struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State GossipFloatingState    `protobuf:"varint,1,opt,name=state,proto3,enum=swarmnet.v1.GossipFloatingState" json:"state,omitempty"`
+	// Orders the holders.
+	Term uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// Id of the only node that may take an offer. Empty: any.
+	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// MAC address of the node's link.
+	Mac []byte `protobuf:"bytes,4,opt,name=mac,proto3" json:"mac,omitempty"`
+	// The node's own addresses on that link.
+	Own           [][]byte `protobuf:"bytes,5,rep,name=own,proto3" json:"own,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GossipFloating) Reset() {
+	*x = GossipFloating{}
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GossipFloating) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GossipFloating) ProtoMessage() {}
+
+func (x *GossipFloating) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GossipFloating.ProtoReflect.Descriptor instead.
+func (*GossipFloating) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *GossipFloating) GetState() GossipFloatingState {
+	if x != nil {
+		return x.State
+	}
+	return GossipFloatingState_GOSSIP_FLOATING_STATE_UNSPECIFIED
+}
+
+func (x *GossipFloating) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *GossipFloating) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *GossipFloating) GetMac() []byte {
+	if x != nil {
+		return x.Mac
+	}
+	return nil
+}
+
+func (x *GossipFloating) GetOwn() [][]byte {
+	if x != nil {
+		return x.Own
+	}
+	return nil
+}
+
 // GossipChange sets or deletes a row.
 type GossipChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -241,7 +382,7 @@ type GossipChange struct {
 
 func (x *GossipChange) Reset() {
 	*x = GossipChange{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -253,7 +394,7 @@ func (x *GossipChange) String() string {
 func (*GossipChange) ProtoMessage() {}
 
 func (x *GossipChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -266,7 +407,7 @@ func (x *GossipChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipChange.ProtoReflect.Descriptor instead.
 func (*GossipChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GossipChange) GetNetwork() string {
@@ -317,7 +458,7 @@ type GossipVersion struct {
 
 func (x *GossipVersion) Reset() {
 	*x = GossipVersion{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +470,7 @@ func (x *GossipVersion) String() string {
 func (*GossipVersion) ProtoMessage() {}
 
 func (x *GossipVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +483,7 @@ func (x *GossipVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipVersion.ProtoReflect.Descriptor instead.
 func (*GossipVersion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GossipVersion) GetEpoch() uint64 {
@@ -375,7 +516,7 @@ type GossipBatch struct {
 
 func (x *GossipBatch) Reset() {
 	*x = GossipBatch{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -387,7 +528,7 @@ func (x *GossipBatch) String() string {
 func (*GossipBatch) ProtoMessage() {}
 
 func (x *GossipBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -400,7 +541,7 @@ func (x *GossipBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipBatch.ProtoReflect.Descriptor instead.
 func (*GossipBatch) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GossipBatch) GetOwner() string {
@@ -451,7 +592,7 @@ type GossipSigned struct {
 
 func (x *GossipSigned) Reset() {
 	*x = GossipSigned{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +604,7 @@ func (x *GossipSigned) String() string {
 func (*GossipSigned) ProtoMessage() {}
 
 func (x *GossipSigned) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +617,7 @@ func (x *GossipSigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipSigned.ProtoReflect.Descriptor instead.
 func (*GossipSigned) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GossipSigned) GetBatch() []byte {
@@ -506,7 +647,7 @@ type GossipHead struct {
 
 func (x *GossipHead) Reset() {
 	*x = GossipHead{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +659,7 @@ func (x *GossipHead) String() string {
 func (*GossipHead) ProtoMessage() {}
 
 func (x *GossipHead) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +672,7 @@ func (x *GossipHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipHead.ProtoReflect.Descriptor instead.
 func (*GossipHead) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GossipHead) GetOwner() string {
@@ -580,7 +721,7 @@ type GossipMessage struct {
 
 func (x *GossipMessage) Reset() {
 	*x = GossipMessage{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +733,7 @@ func (x *GossipMessage) String() string {
 func (*GossipMessage) ProtoMessage() {}
 
 func (x *GossipMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +746,7 @@ func (x *GossipMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipMessage.ProtoReflect.Descriptor instead.
 func (*GossipMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GossipMessage) GetFrom() string {
@@ -679,7 +820,13 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\x0eGossipEndpoint\x126\n" +
 	"\x05state\x18\x01 \x01(\x0e2 .swarmnet.v1.GossipEndpointStateR\x05state\"!\n" +
 	"\vGossipAlarm\x12\x12\n" +
-	"\x04size\x18\x01 \x01(\rR\x04size\"\x9a\x01\n" +
+	"\x04size\x18\x01 \x01(\rR\x04size\"\x90\x01\n" +
+	"\x0eGossipFloating\x126\n" +
+	"\x05state\x18\x01 \x01(\x0e2 .swarmnet.v1.GossipFloatingStateR\x05state\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12\x10\n" +
+	"\x03mac\x18\x04 \x01(\fR\x03mac\x12\x10\n" +
+	"\x03own\x18\x05 \x03(\fR\x03own\"\x9a\x01\n" +
 	"\fGossipChange\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12.\n" +
 	"\x05table\x18\x02 \x01(\x0e2\x18.swarmnet.v1.GossipTableR\x05table\x12\x10\n" +
@@ -712,17 +859,23 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\x04root\x18\x06 \x01(\x06R\x04root\x12\x18\n" +
 	"\abuckets\x18\a \x03(\x06R\abuckets\x12\x12\n" +
 	"\x04ping\x18\b \x01(\bR\x04ping\x12\x12\n" +
-	"\x04pong\x18\t \x01(\bR\x04pong*u\n" +
+	"\x04pong\x18\t \x01(\bR\x04pong*\x90\x01\n" +
 	"\vGossipTable\x12\x1c\n" +
 	"\x18GOSSIP_TABLE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15GOSSIP_TABLE_ENDPOINT\x10\x01\x12\x15\n" +
 	"\x11GOSSIP_TABLE_PEER\x10\x02\x12\x16\n" +
-	"\x12GOSSIP_TABLE_ALARM\x10\x03*\x9f\x01\n" +
+	"\x12GOSSIP_TABLE_ALARM\x10\x03\x12\x19\n" +
+	"\x15GOSSIP_TABLE_FLOATING\x10\x04*\x9f\x01\n" +
 	"\x13GossipEndpointState\x12%\n" +
 	"!GOSSIP_ENDPOINT_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18GOSSIP_ENDPOINT_STATE_UP\x10\x01\x12\x1f\n" +
 	"\x1bGOSSIP_ENDPOINT_STATE_READY\x10\x02\x12\"\n" +
-	"\x1eGOSSIP_ENDPOINT_STATE_DRAINING\x10\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\x1eGOSSIP_ENDPOINT_STATE_DRAINING\x10\x03*\xa7\x01\n" +
+	"\x13GossipFloatingState\x12%\n" +
+	"!GOSSIP_FLOATING_STATE_UNSPECIFIED\x10\x00\x12!\n" +
+	"\x1dGOSSIP_FLOATING_STATE_HOLDING\x10\x01\x12\"\n" +
+	"\x1eGOSSIP_FLOATING_STATE_OFFERING\x10\x02\x12\"\n" +
+	"\x1eGOSSIP_FLOATING_STATE_RELEASED\x10\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_gossip_proto_rawDescOnce sync.Once
@@ -736,34 +889,37 @@ func file_swarmnet_v1_gossip_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_gossip_proto_rawDescData
 }
 
-var file_swarmnet_v1_gossip_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_swarmnet_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_swarmnet_v1_gossip_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_swarmnet_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_swarmnet_v1_gossip_proto_goTypes = []any{
 	(GossipTable)(0),         // 0: swarmnet.v1.GossipTable
 	(GossipEndpointState)(0), // 1: swarmnet.v1.GossipEndpointState
-	(*GossipEndpoint)(nil),   // 2: swarmnet.v1.GossipEndpoint
-	(*GossipAlarm)(nil),      // 3: swarmnet.v1.GossipAlarm
-	(*GossipChange)(nil),     // 4: swarmnet.v1.GossipChange
-	(*GossipVersion)(nil),    // 5: swarmnet.v1.GossipVersion
-	(*GossipBatch)(nil),      // 6: swarmnet.v1.GossipBatch
-	(*GossipSigned)(nil),     // 7: swarmnet.v1.GossipSigned
-	(*GossipHead)(nil),       // 8: swarmnet.v1.GossipHead
-	(*GossipMessage)(nil),    // 9: swarmnet.v1.GossipMessage
+	(GossipFloatingState)(0), // 2: swarmnet.v1.GossipFloatingState
+	(*GossipEndpoint)(nil),   // 3: swarmnet.v1.GossipEndpoint
+	(*GossipAlarm)(nil),      // 4: swarmnet.v1.GossipAlarm
+	(*GossipFloating)(nil),   // 5: swarmnet.v1.GossipFloating
+	(*GossipChange)(nil),     // 6: swarmnet.v1.GossipChange
+	(*GossipVersion)(nil),    // 7: swarmnet.v1.GossipVersion
+	(*GossipBatch)(nil),      // 8: swarmnet.v1.GossipBatch
+	(*GossipSigned)(nil),     // 9: swarmnet.v1.GossipSigned
+	(*GossipHead)(nil),       // 10: swarmnet.v1.GossipHead
+	(*GossipMessage)(nil),    // 11: swarmnet.v1.GossipMessage
 }
 var file_swarmnet_v1_gossip_proto_depIdxs = []int32{
-	1, // 0: swarmnet.v1.GossipEndpoint.state:type_name -> swarmnet.v1.GossipEndpointState
-	0, // 1: swarmnet.v1.GossipChange.table:type_name -> swarmnet.v1.GossipTable
-	5, // 2: swarmnet.v1.GossipBatch.version:type_name -> swarmnet.v1.GossipVersion
-	4, // 3: swarmnet.v1.GossipBatch.changes:type_name -> swarmnet.v1.GossipChange
-	5, // 4: swarmnet.v1.GossipHead.version:type_name -> swarmnet.v1.GossipVersion
-	7, // 5: swarmnet.v1.GossipMessage.batches:type_name -> swarmnet.v1.GossipSigned
-	8, // 6: swarmnet.v1.GossipMessage.heads:type_name -> swarmnet.v1.GossipHead
-	8, // 7: swarmnet.v1.GossipMessage.pulls:type_name -> swarmnet.v1.GossipHead
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	1,  // 0: swarmnet.v1.GossipEndpoint.state:type_name -> swarmnet.v1.GossipEndpointState
+	2,  // 1: swarmnet.v1.GossipFloating.state:type_name -> swarmnet.v1.GossipFloatingState
+	0,  // 2: swarmnet.v1.GossipChange.table:type_name -> swarmnet.v1.GossipTable
+	7,  // 3: swarmnet.v1.GossipBatch.version:type_name -> swarmnet.v1.GossipVersion
+	6,  // 4: swarmnet.v1.GossipBatch.changes:type_name -> swarmnet.v1.GossipChange
+	7,  // 5: swarmnet.v1.GossipHead.version:type_name -> swarmnet.v1.GossipVersion
+	9,  // 6: swarmnet.v1.GossipMessage.batches:type_name -> swarmnet.v1.GossipSigned
+	10, // 7: swarmnet.v1.GossipMessage.heads:type_name -> swarmnet.v1.GossipHead
+	10, // 8: swarmnet.v1.GossipMessage.pulls:type_name -> swarmnet.v1.GossipHead
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_gossip_proto_init() }
@@ -776,8 +932,8 @@ func file_swarmnet_v1_gossip_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_gossip_proto_rawDesc), len(file_swarmnet_v1_gossip_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   8,
+			NumEnums:      3,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

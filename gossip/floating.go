@@ -1,0 +1,38 @@
+package gossip
+
+import (
+	"maps"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// FloatingRows has the values of the rows about floating addresses, by address and owner. Package internal/floating
+// gives them their meaning. It is immutable.
+type FloatingRows map[swarmnet.FloatingID]map[swarmnet.NodeID][]byte
+
+// SetFloating sets this node's row about a floating address. A nil value removes it. Flush publishes it.
+func (t *Table) SetFloating(id swarmnet.FloatingID, value []byte) error {
+	k := RowKey{Kind: floatingKind, Name: string(id)}
+	if value == nil {
+		t.Delete(k)
+		return nil
+	}
+	return t.Put(k, value)
+}
+
+// Floating returns the rows about floating addresses. Generation increases when they change.
+func (t *Table) Floating() FloatingRows { return t.floating }
+
+func (t *Table) noteFloating(owner swarmnet.NodeID, ch Change) {
+	id, all, rows := swarmnet.FloatingID(ch.Key.Name), FloatingRows{}, map[swarmnet.NodeID][]byte{}
+	maps.Copy(all, t.floating)
+	maps.Copy(rows, all[id])
+	if rows[owner] = ch.Value; ch.Deleted {
+		delete(rows, owner)
+	}
+	if all[id] = rows; len(rows) == 0 {
+		delete(all, id)
+	}
+	t.floating = all
+	t.followed.generation++
+}
