@@ -22,7 +22,7 @@ var pure = []string{
 	"", "ipam", "manager/state", "manager/allocator", "manager/orchestrator", "manager/scheduler", "manager/planner",
 	"overlay", "ingress", "dns/records", "gossip", "agent/desired", "agent/local", "driver",
 	"doctor", "firewall", "trace", "policy", "pathmtu", "internal/ordered", "internal/changes", "internal/version",
-	"internal/affinity", "internal/limits", "manager/internal/agenda",
+	"internal/affinity", "internal/floating", "internal/limits", "manager/internal/agenda",
 }
 
 // notPure lists the imports that are forbidden in pure packages, with the reasons.

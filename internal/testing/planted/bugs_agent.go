@@ -27,6 +27,18 @@ func agentBugs() []Bug {
 		Test: Test{"agent", "TestDriftIsToldAndGathered"},
 		Why:  "Of what flaps only the first time is told.",
 	}, {
+		Name: "floating-silent-holder-stays", File: "internal/floating/holder.go",
+		Old:  "	e.emitEach(in, Frame{Kind: Dismiss, To: mac})\n",
+		New:  "",
+		Test: Test{"internal/floating", "TestSchedules"},
+		Why:  "A holder whose link returns before its daemon answers beside the new one.",
+	}, {
+		Name: "floating-term-beats-witness", File: "internal/floating/frame.go",
+		Old:  "	case f.Witnessed != o.Witnessed:\n		return f.Witnessed\n",
+		New:  "",
+		Test: Test{"internal/floating", "TestCandidateThatWasCutOffYields"},
+		Why:  "Any node that was cut off for two seconds takes the address from its holder.",
+	}, {
 		Name: "local-kill-is-no-end", File: "agent/local/life.go",
 		Old:  "	case !sb.Wanted, sb.Last, sb.Started.IsZero():\n",
 		New:  "	case !sb.Wanted, sb.Started.IsZero():\n",

@@ -1,0 +1,254 @@
+package floating
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+)
+
+const (
+	// A candidate takes an address after so many probes without an answer, one in each askEvery. A busy host or LAN
+	// delays answers, so it needs fewer only if the address is offered.
+	asks, asksForOffer = 8, 3
+	askEvery           = 100 * time.Millisecond
+	// staggerStep is the further delay of a candidate for each doubling of its rank.
+	staggerStep = 150 * time.Millisecond
+	// storedDelay is the time that a daemon gives the managers after its start, before it takes a stored address.
+	storedDelay = time.Second
+	// isolatedRank is the rank of a node without managers and peers.
+	isolatedRank = 127
+	// witnesses is the number of ranks that reply to heartbeats. As long as none does, a further one joins in each
+	// witnessStep.
+	witnesses   = 3
+	witnessStep = 100 * time.Millisecond
+	// idleEvery is the longest time between two steps.
+	idleEvery = 4 * time.Second
+)
+
+// rank returns the rank with which the node asks. An isolated node believes that it is the first, and comes late.
+func (in *Input) rank() uint16 {
+	if in.isolated() {
+		return isolatedRank
+	}
+	return in.Rank
+}
+
+// stagger returns the delay of the node. It grows slowly with the rank, because the nodes before it may lack a link.
+func (in *Input) stagger() time.Duration {
+	return time.Duration(math.Log2(float64(in.rank())+1) * float64(staggerStep))
+}
+
+// candidate is the state of a node that does not hold the address.
+type candidate struct {
+	askAt time.Time // of the next probe
+	asked int       // probes without an answer so far
+	// beat is the last heartbeat of the holder that this node witnesses.
+	beat   Frame
+	beatAt time.Time
+	// standsIn is set if it does so because the holder has had no witness since witnessedAt.
+	standsIn    bool
+	witnessedAt time.Time
+	offer       offer // the last one that made it ask
+	// answer is the last answer to its own probes. That host has answered from answerSince to answerAt.
+	answer                Frame
+	answerSince, answerAt time.Time
+	askedAt               time.Time
+	vacantSince           time.Time // since when it would ask, if it could
+}
+
+type offer struct {
+	term uint64
+	from swarmnet.MAC
+	to   swarmnet.NodeID
+}
+
+// wait starts the time of silence again.
+func (c *candidate) wait(now time.Time, in *Input) {
+	c.askAt, c.asked = now.Add(silence+in.stagger()), 0
+}
+
+func (c *candidate) next(now time.Time) time.Time {
+	if c.askAt.After(now) {
+		return earlier(c.askAt, now.Add(idleEvery))
+	}
+	return now.Add(idleEvery)
+}
+
+// open reports whether a row offers the address to this node.
+func (in *Input) open(r Row) bool { return r.State == Offering && (r.To == "" || r.To == in.Self) }
+
+// offeredBy reports whether the node with a MAC offers the address to this one.
+func (in *Input) offeredBy(mac swarmnet.MAC) bool {
+	for _, r := range in.Rows {
+		if r.MAC == mac && in.open(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// followOffers ends the wait if there is a new offer.
+func (e *Election) followOffers(now time.Time, in *Input) {
+	var best offer
+	for id, r := range in.Rows {
+		newer := r.Term > best.term || r.Term == best.term && lower(r.MAC, best.from)
+		if in.open(r) && in.Nodes[id] != gossip.Dead && newer {
+			best = offer{r.Term, r.MAC, r.To}
+		}
+	}
+	c := &e.candidate
+	if best != c.offer && best.term != 0 && now.Sub(e.failedAt) >= failurePause {
+		if c.askAt, c.asked = now, 0; best.to == "" {
+			c.askAt = now.Add(in.stagger())
+		}
+	}
+	c.offer = best
+}
+
+func (e *Election) hearAsCandidate(now time.Time, in *Input, f Frame) {
+	c := &e.candidate
+	if now.Sub(e.failedAt) < failurePause {
+		return
+	}
+	switch f.Kind {
+	case Heartbeat:
+		if f.From != c.beat.From && !c.beat.Offering && now.Sub(c.beatAt) < silence {
+			return // a second holder
+		}
+		if e.witness(now, in, f); !f.Offering || !in.offeredBy(f.From) {
+			c.wait(now, in)
+		}
+	case Ask:
+		if c.asked == 0 || f.Rank < in.rank() || f.Rank == in.rank() && lower(f.From, e.link.MAC) {
+			c.wait(now, in)
+		}
+	case Answer:
+		asked := now.Sub(c.askedAt) < beatEvery
+		if asked {
+			e.answered(now, in, f)
+		}
+		switch {
+		case in.offeredBy(f.From):
+		case asked: // it goes on asking in place of the holder's heartbeats, which keeps the other candidates quiet
+			c.askAt, c.asked = now.Add(beatEvery), 0
+		default:
+			c.wait(now, in)
+		}
+	}
+}
+
+// witness replies to a heartbeat if that is this node's job.
+func (e *Election) witness(now time.Time, in *Input, f Frame) {
+	c := &e.candidate
+	if f.From != c.beat.From {
+		c.witnessedAt, c.standsIn = now, false
+	} else if f.Witnessed {
+		c.witnessedAt = now
+	}
+	c.beat, c.beatAt = f, now
+	c.standsIn = c.standsIn || now.Sub(c.witnessedAt) > beatEvery+time.Duration(in.Rank)*witnessStep
+	if in.Rank < witnesses || c.standsIn {
+		e.emit(in, Frame{Kind: Witness, To: f.From, Connected: !in.isolated()})
+	}
+}
+
+// answered notes an answer to this node's probe. If two kernels answer and no daemon decides, it dismisses one.
+func (e *Election) answered(now time.Time, in *Input, f Frame) {
+	c := &e.candidate
+	if last := c.answer; f.From != last.From && now.Sub(c.answerAt) < askEvery && now.Sub(c.beatAt) >= silence {
+		was, is := Frame{From: last.From, Term: in.termOf(last.From)}, Frame{From: f.From, Term: in.termOf(f.From)}
+		if was.beats(is) {
+			e.emitEach(in, Frame{Kind: Dismiss, To: f.From})
+			return
+		}
+		e.emitEach(in, Frame{Kind: Dismiss, To: last.From})
+	}
+	if f.From != c.answer.From || now.Sub(c.answerAt) > reportAfter {
+		c.answerSince = now
+	}
+	c.answer, c.answerAt = f, now
+}
+
+// stand asks the LAN if that is due, and takes the address if nobody has answered.
+func (e *Election) stand(now time.Time, in *Input) {
+	c := &e.candidate
+	if now.Before(c.askAt) {
+		c.vacantSince = time.Time{}
+		return
+	}
+	if !in.Admitted || in.Link.Index == 0 || !in.Ready || in.Closing {
+		if c.asked = 0; c.vacantSince.IsZero() {
+			c.vacantSince = now
+		}
+		return
+	}
+	if !c.vacantSince.IsZero() { // other nodes may have become able at the same time
+		c.vacantSince, c.askAt = time.Time{}, now.Add(in.stagger()+time.Millisecond)
+		return
+	}
+	// On a LAN that passes no frames, every node would take the address.
+	if !e.heardAny && in.liveHolder(anyRow) {
+		c.askAt, c.asked = now.Add(beatEvery+in.stagger()), 0
+		return
+	}
+	if now.Sub(c.askAt) > beatEvery { // this node was held up, and may not have read an answer yet
+		c.asked = 0
+	}
+	if c.asked >= asks || c.asked >= asksForOffer && c.offer.term != 0 {
+		e.take(now, in)
+		return
+	}
+	c.asked, c.askedAt, c.askAt = c.asked+1, now, now.Add(askEvery)
+	e.emitEach(in, Frame{Kind: Ask, Rank: in.rank()})
+}
+
+func (e *Election) take(now time.Time, in *Input) {
+	h := &holder{since: now, announceUntil: now.Add(announceFor), rivals: map[swarmnet.MAC]*rival{}}
+	e.emitEach(in, Frame{Kind: Announce}) // before the predecessor falls silent
+	if from := e.candidate.offer.from; !from.IsZero() {
+		h.predecessor, h.witnessAt = from, now
+		e.emitEach(in, Frame{Kind: Dismiss, To: from})
+	}
+	for _, r := range in.Rows {
+		e.mem.Term = max(e.mem.Term, r.Term)
+	}
+	e.mem = Memory{Term: max(e.mem.Term, e.candidate.beat.Term) + 1, Move: e.mem.Move}
+	e.held, e.candidate, e.failure = h, candidate{}, ""
+	e.Takeovers++
+}
+
+// candidateProblem returns why the node does not take an address that has no holder.
+func (e *Election) candidateProblem(now time.Time, in *Input) string {
+	c := &e.candidate
+	switch {
+	case in.liveHolder(anyRow) || now.Sub(c.beatAt) < reportAfter:
+	case e.failure != "" && now.Sub(e.failedAt) < 2*failurePause:
+		return e.failure
+	case now.Sub(c.answerAt) < reportAfter && c.answerAt.Sub(c.answerSince) >= reportAfter:
+		if in.termOf(c.answer.From) == 0 && c.answer.From != c.beat.From {
+			return foreign(c.answer)
+		}
+	case c.vacantSince.IsZero() || now.Sub(c.vacantSince) < reportAfter || !in.Admitted || in.Rank > 0:
+	case e.mayBeHeld(now, in): // this node cannot hear the LAN
+	case in.Link.Index == 0:
+		return in.NoLink
+	case !in.Ready:
+		return "its published ports are not applied"
+	}
+	return ""
+}
+
+// mayBeHeld reports whether the kernel of a node with a row may still have the address.
+func (e *Election) mayBeHeld(now time.Time, in *Input) bool {
+	for id, r := range in.Rows {
+		if since, dead := e.deadSince[id]; r.State.Holds() && (!dead || now.Sub(since) < Lifetime) {
+			return true
+		}
+	}
+	return false
+}
+
+func foreign(f Frame) string { return fmt.Sprintf("the host with MAC %s answers for %s", f.From, f.IP) }

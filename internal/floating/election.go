@@ -1,0 +1,240 @@
+package floating
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+)
+
+const (
+	// Lifetime is the time for which the kernel keeps an address that is not renewed.
+	Lifetime = 30 * time.Second
+	// renewEvery is the time between two renewals. Each is announced.
+	renewEvery = 10 * time.Second
+	// beatEvery is the time between two heartbeats.
+	beatEvery = 500 * time.Millisecond
+	// silence is the time without a sign of a holder after which the first candidate asks. One heartbeat may be lost.
+	silence = 2*beatEvery + 100*time.Millisecond
+	// stalled is a pause between two steps after which the node's knowledge is out of date.
+	stalled = 3 * beatEvery
+	// reportAfter is the time for which a problem must last before it is reported.
+	reportAfter = 2 * time.Second
+	// failurePause is the time for which a node leaves an address to others after its kernel has refused it.
+	failurePause = 5 * time.Second
+)
+
+// Link is the link on which a node would hold an address.
+type Link struct {
+	Index int // 0: there is none
+	Name  string
+	MAC   swarmnet.MAC
+	Own   []netip.Addr // see Row
+}
+
+// Input is all that a node knows about an address, apart from frames.
+type Input struct {
+	Address swarmnet.FloatingAddress
+	Self    swarmnet.NodeID
+	Standing
+	Link   Link
+	NoLink string // why there is no link
+	Has    bool   // the kernel has the addresses on the link
+	Ready  bool   // the published ports are applied
+	// Closing is set if the node is about to stop for good.
+	Closing bool
+	// Stored is set if the assignments are from disk, and Manager if there is a session.
+	Stored, Manager bool
+	Rows            map[swarmnet.NodeID]Row // of the other nodes
+	Nodes           map[swarmnet.NodeID]gossip.Liveness
+}
+
+func (in *Input) isolated() bool { return in.Alone && !in.Manager }
+
+// Memory is the part of an Election that must outlast a restart of the daemon.
+type Memory struct {
+	Term     uint64
+	Released time.Time     `json:",omitzero"` // when the node gave the address up; zero: it carries no connections
+	Move     uint64        // the Number of the last move that it has seen
+	Former   [2]netip.Addr // see Want
+}
+
+// Output is the result of a step. The kernel must be changed before the frames are sent.
+type Output struct {
+	Want  Want
+	Renew bool // the lifetime must be renewed
+	Send  []Frame
+	Row   Row
+	// Listen is set if the node needs the frames of its link.
+	Listen bool
+	// Problem is for the managers. Of the nodes that do not hold the address, only one or two have any.
+	Problem string
+	Next    time.Time // the latest time of the next step
+}
+
+// Election is one node's part in choosing the holder of one address.
+type Election struct {
+	// Takeovers counts the times that the node has taken the address, and Conflicts the other hosts that have answered
+	// for it while the node held it.
+	Takeovers, Conflicts uint64
+
+	mem        Memory
+	remembered bool // mem is from an earlier daemon
+	stepped    time.Time
+	link       Link // the last one that there was
+	held       *holder
+	candidate  candidate
+	moves      moves
+	// heardAny is set once a frame has arrived. Until then the LAN may be one that passes none.
+	heardAny   bool
+	deadSince  map[swarmnet.NodeID]time.Time // of nodes with a row
+	formerSeen time.Time                     // when a row last had mem.Former
+	failure    string
+	failedAt   time.Time
+	send       []Frame
+}
+
+// Resume returns an election that continues that of an earlier daemon. The zero value begins a new one.
+func Resume(m Memory) *Election { return &Election{mem: m, remembered: true} }
+
+// Memory returns the data for Resume.
+func (e *Election) Memory() Memory { return e.mem }
+
+// Step takes the frames that have arrived since the last step. It must be called whenever the input has changed.
+func (e *Election) Step(now time.Time, in Input, heard []Frame) Output {
+	e.send = nil
+	if e.stepped.IsZero() {
+		e.begin(now, &in)
+	} else if e.held != nil && !in.Has && Stalled(e.stepped, now) {
+		e.release(now, &in) // the lifetime has ended, so another node may have the address
+	}
+	e.stepped = now
+	if in.Link.Index != e.link.Index || in.Link.MAC != e.link.MAC {
+		e.release(now, &in)
+	}
+	if in.Link.Index != 0 {
+		e.link = in.Link
+	}
+	e.followMove(now, &in)
+	e.noteDead(now, &in)
+	e.followOffers(now, &in)
+	for _, f := range heard {
+		if e.heardAny = true; e.held != nil {
+			e.hearAsHolder(now, &in, f)
+		} else {
+			e.hearAsCandidate(now, &in, f)
+		}
+	}
+	if e.held == nil {
+		e.stand(now, &in)
+	}
+	var out Output
+	if e.held != nil {
+		out.Renew = e.hold(now, &in)
+	}
+	if now.Sub(e.mem.Released) >= HandoverFor {
+		e.mem.Released = time.Time{}
+	}
+	out.Row, out.Want, out.Send = e.row(), e.want(now, &in), e.send
+	out.Listen = e.held != nil || in.Admitted && in.Link.Index != 0
+	if e.held != nil {
+		out.Problem, out.Next = e.held.problem(now), e.held.next()
+	} else {
+		out.Problem, out.Next = e.candidateProblem(now, &in), e.candidate.next(now)
+	}
+	return out
+}
+
+// Stalled reports whether the time between two steps of a holder is so long that the kernel must be read again.
+func Stalled(last, now time.Time) bool { return now.Sub(last) > stalled }
+
+// begin adopts an address that the kernel has.
+func (e *Election) begin(now time.Time, in *Input) {
+	e.link, e.formerSeen = in.Link, now.Add(-time.Nanosecond)
+	if !e.remembered {
+		e.mem.Move = in.Address.Move.Number
+	}
+	e.candidate.askAt = now.Add(in.stagger())
+	if in.Stored { // the address may have been removed while the node was off
+		e.candidate.askAt = e.candidate.askAt.Add(storedDelay)
+	}
+	if in.Has {
+		e.held = &holder{since: now, rivals: map[swarmnet.MAC]*rival{}}
+		e.mem.Term, e.mem.Released = max(e.mem.Term, 1), time.Time{}
+	}
+}
+
+// Fail gives the address up because the kernel refuses it. A step must follow.
+func (e *Election) Fail(now time.Time, why string) {
+	e.held, e.failure, e.failedAt = nil, why, now
+	e.candidate = candidate{askAt: now.Add(failurePause)}
+}
+
+func (e *Election) release(now time.Time, in *Input) {
+	if e.held != nil {
+		e.held, e.mem.Released = nil, now
+		e.candidate = candidate{}
+		e.candidate.wait(now, in)
+	}
+}
+
+func (e *Election) row() Row {
+	r := Row{Term: e.mem.Term, MAC: e.link.MAC, Own: e.link.Own}
+	switch {
+	case e.held != nil && e.held.offering:
+		r.State, r.To = Offering, e.held.offerTo
+	case e.held != nil:
+		r.State = Holding
+	case !e.mem.Released.IsZero() && e.link.Index != 0:
+		r.State = Released
+	default:
+		return Row{}
+	}
+	return r
+}
+
+// emit sends a frame about the first IP address, and emitEach one about each.
+func (e *Election) emit(in *Input, f Frame) {
+	f.IP, f.From = in.Address.Spec.IPs[0], e.link.MAC
+	e.send = append(e.send, f)
+}
+
+func (e *Election) emitEach(in *Input, f Frame) {
+	for _, ip := range in.Address.Spec.IPs {
+		f.IP, f.From = ip, e.link.MAC
+		if !slices.Contains(e.send, f) {
+			e.send = append(e.send, f)
+		}
+	}
+}
+
+// liveHolder reports whether gossip has a holder that is alive, and whose row passes a test.
+func (in *Input) liveHolder(test func(swarmnet.NodeID, Row) bool) bool {
+	for id, r := range in.Rows {
+		if r.State == Holding && in.Nodes[id] == gossip.Alive && test(id, r) {
+			return true
+		}
+	}
+	return false
+}
+
+func anyRow(swarmnet.NodeID, Row) bool { return true }
+
+// termOf returns the term of the node with a MAC, or 0 if no row has it.
+func (in *Input) termOf(mac swarmnet.MAC) (term uint64) {
+	for _, r := range in.Rows {
+		if r.MAC == mac {
+			term = max(term, r.Term)
+		}
+	}
+	return term
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,199 @@
+package floating
+
+import (
+	"maps"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const (
+	// announceFor is the time for which a holder announces with each heartbeat, after a takeover or a conflict.
+	announceFor = 5 * time.Second
+	// linger is the time for which a node still accepts connections after its offer was taken. Routers need a moment to
+	// follow an announcement.
+	linger = 300 * time.Millisecond
+	// isolatedFor is the time for which a holder stays without managers and peers, although a candidate has some.
+	isolatedFor = 3 * time.Second
+	// mostRivals bounds the hosts that a holder remembers.
+	mostRivals = 64
+)
+
+// holder is the state of a node that holds the address.
+type holder struct {
+	since                  time.Time
+	beat                   Frame // the last heartbeat: other holders judge by it
+	beatAt, renewAt        time.Time
+	announceUntil          time.Time
+	witnessAt              time.Time // of the last Witness
+	challengedSince        time.Time // since when it is isolated, and has a witness that is not
+	dismissedAt            time.Time
+	dismissed, predecessor swarmnet.MAC
+	rivals                 map[swarmnet.MAC]*rival
+
+	offering     bool
+	offerTo      swarmnet.NodeID
+	offeredSince time.Time // since when the node wants to get rid of the address
+	releaseAt    time.Time // set once the offer is taken
+}
+
+// rival is another host that answers for the address.
+type rival struct {
+	answer              Frame
+	since, last, beatAt time.Time
+}
+
+func (e *Election) hearAsHolder(now time.Time, in *Input, f Frame) {
+	h := e.held
+	if !h.releaseAt.IsZero() {
+		return
+	}
+	switch f.Kind {
+	case Dismiss:
+		e.yield(now, in)
+	case Witness:
+		if h.witnessAt = now; f.Connected && in.isolated() && h.challengedSince.IsZero() {
+			h.challengedSince = now
+		}
+	case Heartbeat:
+		e.rival(now, f).beatAt = now
+		if f.beats(h.beat) {
+			e.yield(now, in)
+		} else {
+			e.dismiss(now, in, f.From)
+		}
+	case Answer:
+		// A rival with a daemon gets the time for a heartbeat, unless it would lose in any case.
+		r, term := e.rival(now, f), in.termOf(f.From)
+		loses := term != 0 && h.beat.beats(Frame{Term: term, Witnessed: true, From: f.From})
+		if r.answer = f; loses || now.Sub(r.since) >= beatEvery*3/2 && now.Sub(r.beatAt) >= silence {
+			e.dismiss(now, in, f.From)
+		}
+	}
+}
+
+// rival returns the record of a frame's sender.
+func (e *Election) rival(now time.Time, f Frame) *rival {
+	h := e.held
+	r := h.rivals[f.From]
+	if r == nil {
+		r = &rival{since: now}
+		if len(h.rivals) < mostRivals {
+			h.rivals[f.From] = r
+		}
+		if !h.offering && (f.From != h.predecessor || now.Sub(h.since) > reportAfter) {
+			e.Conflicts++
+		}
+	}
+	r.last = now
+	return r
+}
+
+// dismiss silences a rival, and corrects the hosts that have heard it.
+func (e *Election) dismiss(now time.Time, in *Input, mac swarmnet.MAC) {
+	h := e.held
+	e.emitEach(in, Frame{Kind: Dismiss, To: mac})
+	h.dismissed, h.dismissedAt = mac, now
+	e.mem.Term = max(e.mem.Term, in.termOf(mac)+1) // it becomes the former holder at once
+	if now.After(h.announceUntil) {                // otherwise the next heartbeat is soon enough, and two hosts cannot race
+		e.emitEach(in, Frame{Kind: Announce})
+	}
+	h.announceUntil = now.Add(announceFor)
+}
+
+func (e *Election) yield(now time.Time, in *Input) {
+	if h := e.held; !h.offering {
+		e.release(now, in)
+	} else if h.releaseAt.IsZero() {
+		h.releaseAt = now.Add(linger)
+	}
+}
+
+// hold does the regular work of a holder, and reports whether the lifetime must be renewed.
+func (e *Election) hold(now time.Time, in *Input) (renew bool) {
+	h := e.held
+	maps.DeleteFunc(h.rivals, func(_ swarmnet.MAC, r *rival) bool { return now.Sub(r.last) > reportAfter })
+	if !in.isolated() || now.Sub(h.witnessAt) > silence {
+		h.challengedSince = time.Time{}
+	}
+	newer := in.liveHolder(func(id swarmnet.NodeID, r Row) bool { return before(e.mem.Term, in.Self, r.Term, id) })
+	if newer && (h.offering || !e.heardAny) {
+		e.yield(now, in)
+	}
+	challenged := !h.challengedSince.IsZero() && now.Sub(h.challengedSince) >= isolatedFor
+	if challenged || !h.releaseAt.IsZero() && !now.Before(h.releaseAt) {
+		e.release(now, in)
+	}
+	if e.held == nil || !h.releaseAt.IsZero() {
+		return false
+	}
+	for _, r := range in.Rows { // connections are passed to lower terms only
+		if r.State == Released && r.Term >= e.mem.Term {
+			e.mem.Term = r.Term + 1
+		}
+	}
+	if e.updateOffer(now, in); now.Before(h.beatAt) && h.beat.Offering == h.offering {
+		return false
+	}
+	return e.beat(now, in)
+}
+
+// beat sends a heartbeat and the announcements that are due, and reports whether the lifetime must be renewed.
+func (e *Election) beat(now time.Time, in *Input) (renew bool) {
+	h := e.held
+	if renew = !now.Before(h.renewAt); renew {
+		h.renewAt = now.Add(renewEvery)
+	}
+	// A daemon that has just started or woken up may be about to lose against another holder.
+	sure := !h.beatAt.IsZero() && now.Sub(h.beatAt) < beatEvery
+	h.beatAt = now.Add(beatEvery)
+	h.beat = Frame{Kind: Heartbeat, From: e.link.MAC, Term: e.mem.Term, Offering: h.offering}
+	h.beat.Witnessed = now.Sub(h.witnessAt) <= silence
+	e.emit(in, h.beat)
+	if ips := in.Address.Spec.IPs; len(ips) > 1 && (renew || len(h.rivals) > 0) {
+		e.send = append(e.send, Frame{Kind: Probe, IP: ips[1], From: e.link.MAC})
+	}
+	if renew && sure || now.Before(h.announceUntil) {
+		e.emitEach(in, Frame{Kind: Announce})
+	}
+	return renew
+}
+
+// updateOffer offers the address during a move, and as long as the node should not have it. If no other node takes it,
+// it stays: clients are served better by such a node than by none.
+func (e *Election) updateOffer(now time.Time, in *Input) {
+	h := e.held
+	unwanted, moving := !in.MayKeep || in.Closing, now.Before(e.moves.until)
+	if h.offering, h.offerTo = unwanted || moving, ""; moving && !in.Closing {
+		h.offerTo = e.moves.to
+	}
+	if !unwanted {
+		h.offeredSince = time.Time{}
+	} else if h.offeredSince.IsZero() {
+		h.offeredSince = now
+	}
+}
+
+func (h *holder) next() time.Time {
+	if !h.releaseAt.IsZero() {
+		return h.releaseAt
+	}
+	return h.beatAt
+}
+
+func (h *holder) problem(now time.Time) string {
+	var worst *rival
+	for _, r := range h.rivals {
+		lasts := r.answer.IP.IsValid() && r.last.Sub(r.since) >= reportAfter
+		if lasts && (worst == nil || lower(r.answer.From, worst.answer.From)) {
+			worst = r
+		}
+	}
+	switch {
+	case worst != nil:
+		return foreign(worst.answer) + ", too"
+	case !h.offeredSince.IsZero() && now.Sub(h.offeredSince) >= offerFor:
+		return "it is drained or does not meet the constraints, but no other node takes the address"
+	}
+	return ""
+}

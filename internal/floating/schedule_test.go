@@ -1,0 +1,121 @@
+package floating
+
+import (
+	"flag"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+var (
+	firstSeed = flag.Uint64("first", 1, "first seed of the random schedules")
+	seeds     = flag.Uint64("seeds", 0, "number of random schedules")
+)
+
+// On a LAN that is whole, two hosts never answer for more than 2 s, and one always does within 5 s. One node has had no
+// fault for a moment, so that there is a candidate.
+func TestSchedules(t *testing.T) {
+	count := uint64(300)
+	if *seeds > 0 {
+		count = *seeds
+	} else if testing.Short() {
+		count = 30
+	}
+	var none, two time.Duration
+	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+		w := newWorld(t, seed, 2+int(seed%5))
+		w.noManager = seed%3 == 0
+		if seed%4 == 0 {
+			w.loss = 0.01
+		}
+		w.schedule(40)
+		none, two = max(none, w.mostNone), max(two, w.mostTwo)
+	}
+	t.Logf("no host answered for %v at most, and two for %v", none, two)
+}
+
+func (w *world) schedule(steps int) {
+	wait := func(d time.Duration) {
+		for range d / tick {
+			if w.run(tick); w.mostNone > 5*time.Second || w.mostTwo > 2*time.Second {
+				w.fatalf("no host has answered for %v, and two for %v", w.mostNone, w.mostTwo)
+			}
+		}
+	}
+	mended := map[*host]time.Time{}
+	sound := func(h *host) bool {
+		active := w.nodes[h.id].Spec.Availability == swarmnet.AvailabilityActive
+		return h.runs() && !h.cut && active && w.now.Sub(mended[h]) > 2*time.Second
+	}
+	wait(2 * time.Second)
+	for range steps {
+		h := w.hosts[w.rnd.IntN(len(w.hosts))]
+		if all := w.answering(); len(all) > 0 && w.rnd.IntN(2) == 0 {
+			h = all[0]
+		}
+		if !sound(h) && w.rnd.IntN(3) > 0 || !slices.ContainsFunc(w.others(h), sound) {
+			h = w.hosts[w.rnd.IntN(len(w.hosts))]
+			if !sound(h) {
+				w.mend(h)
+				mended[h] = w.now
+			}
+		} else {
+			w.harm(h)
+		}
+		longest := []time.Duration{300 * time.Millisecond, 2 * time.Second, 6 * time.Second, 35 * time.Second}
+		if w.none > time.Second { // each fault of a new holder would add to the gap
+			wait(3 * time.Second)
+		}
+		wait(time.Duration(w.rnd.Int64N(int64(longest[w.rnd.IntN(7)/2]))))
+	}
+	for _, h := range w.hosts {
+		for range 3 {
+			w.mend(h)
+		}
+	}
+	wait(12 * time.Second)
+	holder := w.holder()
+	takeovers := holder.election.Takeovers
+	wait(2 * Lifetime)
+	if w.chain(); w.loss == 0 && (w.holder() != holder || holder.election.Takeovers != takeovers) {
+		w.fatalf("the address moves without a reason")
+	}
+}
+
+func (w *world) harm(h *host) {
+	fault := []string{"cut", "stall", "stop", "crash", "power cut", "drain", "move"}[w.rnd.IntN(7)]
+	w.note("%s of %s", fault, h.id)
+	switch fault {
+	case "cut":
+		h.cut = true
+	case "stall":
+		h.cut, h.stopped = true, true
+	case "stop":
+		h.stopped = true
+	case "crash":
+		w.crash(h)
+	case "power cut":
+		w.powerOff(h)
+	case "drain":
+		w.setAvailability(h, swarmnet.AvailabilityDrain)
+	case "move":
+		if len(w.answering()) == 1 {
+			w.move([]swarmnet.NodeID{"", h.id}[w.rnd.IntN(2)])
+		}
+	}
+}
+
+// mend ends some faults of a host. Its link may return before its daemon.
+func (w *world) mend(h *host) {
+	w.note("mend %s", h.id)
+	w.setAvailability(h, swarmnet.AvailabilityActive)
+	cut := h.cut
+	if h.cut = false; cut && w.rnd.IntN(2) == 0 {
+		return
+	}
+	if h.stopped = false; h.election == nil {
+		w.start(h)
+	}
+}
