@@ -16,11 +16,13 @@ type Family uint8
 const (
 	INet   Family = 1
 	IPv4   Family = 2
+	ARP    Family = 3
 	Bridge Family = 7
+	IPv6   Family = 10
 )
 
 func (f Family) String() string {
-	return map[Family]string{INet: "inet", IPv4: "ip", Bridge: "bridge"}[f]
+	return map[Family]string{INet: "inet", IPv4: "ip", ARP: "arp", Bridge: "bridge", IPv6: "ip6"}[f]
 }
 
 // Table is a complete table.

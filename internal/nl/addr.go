@@ -14,7 +14,7 @@ import (
 )
 
 // Addrs returns the addresses of an interface with their prefix lengths, without IPv6 link-local ones of the kernel.
-// Index 0 means all interfaces.
+// It leaves out floating addresses, too. Index 0 means all interfaces.
 func (c *Conn) Addrs(index int) (out []netip.Prefix, err error) {
 	list, err := c.LinkAddrs(index)
 	for _, a := range list {
@@ -27,10 +27,17 @@ func (c *Conn) Addrs(index int) (out []netip.Prefix, err error) {
 type Addr struct {
 	Index  int
 	Prefix netip.Prefix
+
+	floating bool
 }
 
 // LinkAddrs is Addrs with the interface of each address.
 func (c *Conn) LinkAddrs(index int) ([]Addr, error) {
+	all, err := c.allAddrs(index)
+	return slices.DeleteFunc(all, func(a Addr) bool { return a.floating }), err
+}
+
+func (c *Conn) allAddrs(index int) ([]Addr, error) {
 	return dump("addresses", func() (out []Addr, err error) {
 		for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
 			msg := make([]byte, unix.NLMSG_HDRLEN+unix.SizeofIfAddrmsg)
@@ -59,9 +66,11 @@ func parseAddr(b []byte) (a Addr, ok bool) {
 			addr, _ = netip.AddrFromSlice(data)
 		case unix.IFA_LOCAL:
 			local, _ = netip.AddrFromSlice(data)
+		case unix.IFA_RT_PRIORITY:
+			a.floating = number(data) == floatingMetric && int(b[1]) == max(addr.BitLen(), local.BitLen())
 		}
 	})
-	a = Addr{int(binary.NativeEndian.Uint32(b[4:])), netip.PrefixFrom(addr, int(b[1]))}
+	a.Index, a.Prefix = int(binary.NativeEndian.Uint32(b[4:])), netip.PrefixFrom(addr, int(b[1]))
 	if local.IsValid() && local != addr { // addr and the prefix length are those of a peer
 		a.Prefix = netip.PrefixFrom(local, local.BitLen())
 	}

@@ -44,7 +44,7 @@ func (c *Conn) Announce(list []Neigh) error {
 		defer func() { go unix.Close(fd) }()
 		for range announcements {
 			for _, n := range list {
-				frame, err := announcement(n.MAC, n.Addr)
+				frame, err := Announcement(n.MAC, n.Addr)
 				if err != nil {
 					return err
 				}
@@ -63,8 +63,8 @@ func unsent(err error) bool {
 	return errors.Is(err, unix.ENETDOWN) || errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENODEV) || errors.Is(err, unix.ENOBUFS)
 }
 
-// announcement returns the Ethernet frame that announces an address.
-func announcement(mac swarmnet.MAC, addr netip.Addr) ([]byte, error) {
+// Announcement returns the Ethernet frame that announces an address.
+func Announcement(mac swarmnet.MAC, addr netip.Addr) ([]byte, error) {
 	if addr.Is4() {
 		return gratuitousARP(mac, addr), nil
 	}

@@ -16,14 +16,14 @@ func TestGratuitousARP(t *testing.T) {
 		0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0x42, 10, 0, 0, 5, 8, 6,
 		0, 1, 8, 0, 6, 4, 0, 1, 2, 0x42, 10, 0, 0, 5, 10, 0, 0, 5, 0, 0, 0, 0, 0, 0, 10, 0, 0, 5,
 	}
-	if got, err := announcement(mac, netip.MustParseAddr("10.0.0.5")); err != nil || !bytes.Equal(got, want) {
+	if got, err := Announcement(mac, netip.MustParseAddr("10.0.0.5")); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("got  %x\nwant %x: %v", got, want, err)
 	}
 }
 
 func TestUnsolicitedNA(t *testing.T) {
 	mac, addr := swarmnet.MAC{2, 0x43, 1, 2, 3, 4}, netip.MustParseAddr("fd00::5")
-	got, err := announcement(mac, addr)
+	got, err := Announcement(mac, addr)
 	if err != nil {
 		t.Fatal(err)
 	}

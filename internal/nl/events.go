@@ -212,6 +212,7 @@ func linkEvent(typ, flags uint16, body []byte) (ev Event, ok bool) {
 	case unix.RTM_NEWADDR, unix.RTM_DELADDR:
 		a, _ := parseAddr(body)
 		ev.Index = a.Index
+		return ev, !a.floating || typ == unix.RTM_DELADDR // each renewal would cause a pass
 	case unix.RTM_NEWNETCONF, unix.RTM_DELNETCONF:
 		const ifindex = 1 // NETCONFA_IFINDEX; it is negative for "all" and "default"
 		ev.Index = max(0, int(int32(numberIn(body, genericHeader, ifindex))))
