@@ -17,6 +17,9 @@ const (
 	PartFirewall = "other firewalls"
 )
 
+// PartFloating is the part with the floating addresses and their rules.
+const PartFloating = "floating addresses"
+
 // PartManager is the part of a PartFailure that reports a manager that does not work.
 const PartManager = "manager"
 

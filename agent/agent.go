@@ -38,6 +38,7 @@ type Agent struct {
 	fabric  *reconcile.Loop[overlay.Desired]
 	mesh    *reconcile.Loop[ingress.Mesh]
 	ports   portReport
+	floater *floater // nil outside a cluster
 	// firewall runs slow tools such as firewall-cmd. It has its own loop, so that networks do not wait for it.
 	firewall *reconcile.Loop[struct{}]
 	runners  *runner.Runners
@@ -146,7 +147,9 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
+		Floating: answerFloating,
 	})
+	a.floater = a.newFloater()
 	a.planned = a.session.Read().Set // the last one of the previous daemon
 	a.fabric = reconcile.New(reconcile.Config[overlay.Desired]{
 		Name: "networks", Apply: a.applyFabric, Slot: a.fabricRate.Slot, Equal: overlay.Desired.Equal,
@@ -180,6 +183,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		g.Go(func() error { return a.probeDisputed(ctx) })
 		g.Go(func() error { return a.checkReach(ctx, false) })
 		g.Go(func() error { return a.checkReach(ctx, true) })
+	}
+	if a.floater != nil {
+		g.Go(func() error { return a.floater.Run(ctx) })
 	}
 	g.Go(func() error { return a.parts.gossip.Run(ctx) })
 	g.Go(func() error { return a.parts.resolver.Run(ctx) })

@@ -98,6 +98,9 @@ func (a *Agent) kernelChanged(c kernelwatch.Change) {
 	if all || c.Tables {
 		a.firewall.Kick()
 	}
+	if (all || c.Tables) && a.floater != nil {
+		a.floater.Kick()
+	}
 	a.runners.KernelChanged(c)
 }
 

@@ -96,6 +96,7 @@ func (c Config) cryptFile() string       { return filepath.Join(c.netnsDir(), ke
 func (c Config) tasksDir() string        { return filepath.Join(c.RunDir, "tasks") }
 func (c Config) netnsDir() string        { return filepath.Join(c.RunDir, "netns") }
 func (c Config) sysctlFile() string      { return filepath.Join(c.RunDir, "sysctls.json") }
+func (c Config) floatingFile() string    { return filepath.Join(c.RunDir, "floating.json") }
 func (c Config) fabricFile() string      { return filepath.Join(c.netnsDir(), kernel.FabricName) }
 
 // Recorded reports whether the run directory has a record of the task's process. A reboot empties that directory.

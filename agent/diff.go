@@ -27,6 +27,9 @@ func (a *Agent) Diff(ctx context.Context) (swarmnet.NodeDiff, error) {
 	d.part(ctx, swarmnet.PartNetworks, a.fabric.Diff)
 	d.part(ctx, swarmnet.PartPorts, a.mesh.Diff)
 	d.part(ctx, swarmnet.PartFirewall, a.firewall.Diff)
+	if a.floater != nil {
+		d.part(ctx, swarmnet.PartFloating, a.floater.Diff)
+	}
 	a.diffSandboxes(ctx, &d, r.Live)
 	for _, f := range a.Failures() {
 		if f.Part != swarmnet.PartGossip && !f.OfPaths() { // they are no matter of the kernel

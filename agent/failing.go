@@ -89,6 +89,8 @@ func (a *Agent) reportFailures() {
 	}
 	add(swarmnet.PartPorts, a.mesh.Status())
 	add(swarmnet.PartFirewall, a.firewall.Status())
+	_, err := a.floatingStatus()
+	add(swarmnet.PartFloating, reconcile.Status{Err: err})
 	for _, n := range a.runners.Networks() {
 		if n.Loop != nil {
 			add(n.Part, n.Loop.Status())

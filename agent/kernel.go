@@ -50,7 +50,7 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 		Underlay: func() string { return fabric.UnderlayLink(cfg.LocalVTEP) },
 	})
 	return parts{
-		fabric:    kernelFabric{fabric, keeper, cfg.LocalVTEP, cfg.Logger},
+		fabric:    kernelFabric{fabric, keeper, cfg.LocalVTEP, cfg.Logger, clocks},
 		balancer:  newBalancer(cfg, kernel.Config{FabricNS: fabric.Path(), Dirty: dirty.mesh.Take, Clocks: clocks, Logger: cfg.Logger}),
 		sandboxes: kernelSandboxes{boxes, cni.New(cni.Config{Dir: cfg.CNIDir, Logger: cfg.Logger}), cfg.Logger, clocks},
 		gossip:    gossip,
@@ -71,6 +71,7 @@ type kernelFabric struct {
 	firewall *firewall.Keeper
 	vtep     netip.Addr // the host's own address
 	log      *slog.Logger
+	clocks   *nft.Clocks
 }
 
 func (f kernelFabric) UnderlayMTU() (int, error) { return f.Fabric.UnderlayMTU(f.vtep) }

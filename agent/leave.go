@@ -20,6 +20,11 @@ const leaveGrace = 5 * time.Second
 // After an error, Leave may be called again. The node's own sandboxes keep running. Objects that they share with the
 // cluster's tasks are left to the next agent.
 func (a *Agent) Leave(ctx context.Context) error {
+	if a.floater != nil { // first, because other nodes wait as long as this one answers
+		if err := removeFloating(ctx, a.cfg); err != nil {
+			return err
+		}
+	}
 	own := map[swarmnet.TaskID]bool{}
 	if a.cfg.Local != nil {
 		state, err := a.cfg.Local.Step(func(s local.State) (local.State, error) { return s.LeaveCluster(), nil })

@@ -49,6 +49,7 @@ func (a *Agent) Collect(s *metrics.Scrape) {
 	if a.inCluster() {
 		s.AddBool(metrics.AgentConnected, a.connected())
 		a.collectGossip(s)
+		a.collectFloating(s)
 	}
 	queries := a.parts.resolver.Stats()
 	s.Add(metrics.DNSQueries, float64(queries.Local), "local")

@@ -71,6 +71,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		return due
 	}
 	changed, renewed := a.take(r)
+	a.followFloating(r)
 	look = look || renewed
 	changed = changed || look
 	if look {

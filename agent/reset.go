@@ -41,6 +41,9 @@ func Reset(ctx context.Context, cfg Config) (Undone, error) {
 	if err != nil {
 		return done, err
 	}
+	if err := removeFloating(ctx, cfg); err != nil {
+		return done, err
+	}
 	if done.Workloads, err = removeWorkloads(ctx, cfg, p.sandboxes, nil); err != nil {
 		return done, err
 	}

@@ -22,11 +22,13 @@ const (
 	managedDrainTimeout = 15 * time.Second
 )
 
-// Shutdown prepares the end of the host. It drains the node's tasks and sandboxes, and sends each its stop signal. It
-// does not wait for their end: see StopWorkloads. This agent starts no workload afterwards.
+// Shutdown prepares the end of the host. It hands over the floating addresses, drains the node's tasks and sandboxes,
+// and sends each its stop signal. It does not wait for their end: see StopWorkloads. This agent starts no workload
+// afterwards.
 func (a *Agent) Shutdown(ctx context.Context) {
 	a.closing.Store(true)
 	if a.inCluster() {
+		a.HandOver(ctx)
 		a.drainByManagers(ctx)
 		a.drainByGossip(ctx)
 	}

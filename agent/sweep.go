@@ -1,7 +1,10 @@
 package agent
 
 import (
+	"context"
+
 	"github.com/swarmnet/swarmnet/ingress/kernel"
+	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
@@ -32,5 +35,5 @@ func sweepHost() error {
 			return err
 		}
 	}
-	return nil
+	return fkernel.Host{Clocks: &nft.Clocks{}}.Remove(context.Background())
 }

@@ -109,7 +109,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	}
 	addHostFacts(&f, cfg, rec, sight)
 	if running.agent != nil {
-		f.CutOff = running.agent.CutOff()
+		f.CutOff, f.Floating = running.agent.CutOff(), running.agent.FloatingFacts(ctx)
 	}
 	if set.Self != "" {
 		if f.Clashes, f.Networks, err = clashes(set, running); err != nil {

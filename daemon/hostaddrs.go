@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
 	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
@@ -21,12 +22,13 @@ func (a hostAddr) String() string { return a.addr.String() + " (" + a.link + ")"
 
 type hostAddrs []hostAddr
 
-// readHostAddrs returns the global unicast addresses of the interfaces that are up.
+// readHostAddrs returns the global unicast addresses of the interfaces that are up, without floating ones.
 func readHostAddrs() (hostAddrs, error) {
 	links, err := net.Interfaces()
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the host's interfaces: %w", err)
 	}
+	view, _ := fkernel.Host{}.Read() // a process that may not read it holds none
 	var out hostAddrs
 	for _, l := range links {
 		addrs, err := l.Addrs()
@@ -34,7 +36,8 @@ func readHostAddrs() (hostAddrs, error) {
 			continue // after an error, the interface has just gone
 		}
 		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
+			p, err := netip.ParsePrefix(a.String())
+			if err == nil && p.Addr().IsGlobalUnicast() && !view.Floats(p.Addr()) {
 				out = append(out, hostAddr{p.Addr(), l.Name})
 			}
 		}

@@ -226,6 +226,7 @@ func (s *localServer) Leave(ctx context.Context, req *pb.LeaveRequest) (*pb.Leav
 	if m.id.Role() == swarmnet.RoleManager && !req.GetForce() {
 		return nil, needsForce("cluster leave: this node is a manager, and leaving may cost the cluster its quorum: demote it first with `swarmnet node demote`, or force it")
 	}
+	m.handOver(ctx)
 	m.releaseAddresses(ctx)
 	m.resign(ctx)
 	if err := m.leave(ctx); err != nil {

@@ -53,6 +53,16 @@ func (m *member) releaseAddresses(ctx context.Context) {
 	}
 }
 
+// handOver passes this node's floating addresses to other nodes.
+func (m *member) handOver(ctx context.Context) {
+	m.mu.Lock()
+	a := m.agent
+	m.mu.Unlock()
+	if a != nil {
+		a.HandOver(ctx)
+	}
+}
+
 // resign asks the other managers to remove this node from their raft group. If that fails, the node leaves
 // nevertheless.
 func (m *member) resign(ctx context.Context) {

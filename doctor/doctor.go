@@ -107,6 +107,7 @@ type Facts struct {
 	Managers           []Path
 	Nodes              []Path
 	Objects            Objects
+	Floating           []Floating
 	// Skipped are the checks that were not possible, with the reasons.
 	Skipped []Finding
 }
@@ -180,7 +181,7 @@ func Examine(f Facts) []Finding {
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
 		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate,
 		rootCertificate, managers, encryption, nodes, pathMTU,
-		ambiguousNames, sparedPorts, leftovers, waitingSlots,
+		floatingAddresses, ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {
 		out = append(out, check(f)...)
 	}

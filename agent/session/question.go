@@ -41,6 +41,11 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 	if port := uint16(q.GetTunnelPort()); port != 0 && s.cfg.TunnelPortHolder != nil {
 		a.What, err = &pb.Answer_PortHolder{PortHolder: s.cfg.TunnelPortHolder(port)}, nil
 	}
+	if q.GetFloating() != nil && s.cfg.Floating != nil {
+		var f *pb.FloatingAnswer
+		f, err = s.answerFloating(ctx, q.GetFloating())
+		a.What = &pb.Answer_Floating{Floating: f}
+	}
 	if err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}
@@ -50,6 +55,14 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		s.answers = append(s.answers, a)
 		poke(s.send)
 	}
+}
+
+func (s *Session) answerFloating(ctx context.Context, m *pb.FloatingSpec) (*pb.FloatingAnswer, error) {
+	spec, err := wire.FloatingSpecFromProto(m)
+	if err = cmp.Or(err, spec.Validate()); err != nil {
+		return nil, err
+	}
+	return s.cfg.Floating(ctx, spec)
 }
 
 const (

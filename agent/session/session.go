@@ -45,6 +45,8 @@ type Config struct {
 	Probe ProbeFunc
 	// TunnelPortHolder answers the question tunnel_port. It may be nil.
 	TunnelPortHolder func(port uint16) string
+	// Floating answers the question of that name. It may be nil.
+	Floating func(context.Context, swarmnet.FloatingSpec) (*pb.FloatingAnswer, error)
 	// Node is this node. Removed is called each time that the managers report that they have removed it. It is also
 	// called if another machine uses its identity; by is then the address of that machine. It must not block.
 	Node    swarmnet.NodeID
@@ -77,6 +79,9 @@ type Session struct {
 	answers []*pb.Answer  // to send on this stream
 	further []string      // addresses from Follow
 	given   []string      // configured addresses
+
+	floating       *[]swarmnet.FloatingReport // nil until the first report
+	floatingUntold bool                       // it must be sent on this stream
 
 	saving  sync.Mutex // held while the file is written
 	encoder encoder    // protected by saving
@@ -167,6 +172,18 @@ func (s *Session) Failing(list []swarmnet.PartFailure) {
 	s.mu.Lock()
 	changed := !slices.Equal(s.failing, list)
 	s.failing, s.untold, s.ailing = list, s.untold || changed, s.ailing || changed
+	s.mu.Unlock()
+	if changed {
+		poke(s.send)
+	}
+}
+
+// Floating reports to the managers the floating addresses that this node holds or fails to take. The list is kept and
+// sent again on each stream.
+func (s *Session) Floating(reports []swarmnet.FloatingReport) {
+	s.mu.Lock()
+	changed := s.floating == nil || !slices.Equal(*s.floating, reports)
+	s.floating, s.floatingUntold = &reports, s.floatingUntold || changed
 	s.mu.Unlock()
 	if changed {
 		poke(s.send)

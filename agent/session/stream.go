@@ -97,6 +97,7 @@ func (s *Session) begin(addr string, epoch uint64) {
 	s.manager, s.epoch = addr, epoch
 	s.outbox.NewStream()
 	s.resync, s.untold, s.answers = false, s.ailing, nil
+	s.floatingUntold = s.floating != nil
 	s.mu.Unlock()
 	s.cfg.Logger.Info("session with a manager", "manager", addr, "epoch", epoch)
 	poke(s.changed)
@@ -153,6 +154,11 @@ func (s *Session) due(acknowledged *uint64) []*pb.AgentMessage {
 		s.untold = false
 		m := &pb.DegradedPorts{Ports: wire.DegradedPortsToProto(s.ports), Failures: wire.PartFailuresToProto(s.failing)}
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_DegradedPorts{DegradedPorts: m}})
+	}
+	if s.floatingUntold {
+		s.floatingUntold = false
+		m := &pb.FloatingReports{Reports: wire.FloatingReportsToProto(*s.floating)}
+		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Floating{Floating: m}})
 	}
 	if updates := s.outbox.Next(); updates != nil {
 		m := &pb.TaskStatuses{}

@@ -75,6 +75,13 @@ groups:
         annotations:
           summary: "The node {{ $labels.instance }} cannot publish {{ $value }} ports."
           description: "`swarmnet doctor` there names the program that uses them."
+      - alert: SwarmnetAddressWithoutHolder
+        expr: max by (job, address) (swarmnet_floating_held) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node that is scraped holds the floating address {{ $labels.address }}."
+          description: "`swarmnet address ls` shows the reason."
       - alert: SwarmnetDataPathBroken
         expr: swarmnet_data_path_unreached_nodes > 0
         for: 1m

@@ -87,6 +87,15 @@ tests:
         exp_samples: [{labels: '{alertname="SwarmnetPortDegraded",job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'swarmnet_floating_held{address="front",instance="n1",job="bad"}', values: 0x30}
+      - {series: 'swarmnet_floating_held{address="front",instance="n1",job="good"}', values: 0x30}
+      - {series: 'swarmnet_floating_held{address="front",instance="n2",job="good"}', values: 1x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SwarmnetAddressWithoutHolder",job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'swarmnet_data_path_unreached_nodes{path="vxlan",job="bad"}', values: 2x30}
       - {series: 'swarmnet_data_path_unreached_nodes{path="vxlan",job="good"}', values: 0x30}
     promql_expr_test:

@@ -18,6 +18,9 @@ const (
 	AuditLogFailing
 	Sandboxes
 	PortsDegraded
+	FloatingHeld
+	FloatingTakeovers
+	FloatingConflicts
 	GossipMembers
 	PathMTU
 	NodesUnreached
@@ -92,6 +95,12 @@ var Catalog = [...]Description{
 		"Sandboxes on the node, including those of tasks."},
 	PortsDegraded: {"swarmnet_ports_degraded", "gauge", "",
 		"Ports that the node cannot publish because other programs use them."},
+	FloatingHeld: {"swarmnet_floating_held", "gauge", "address",
+		"1 if the node holds the floating address."},
+	FloatingTakeovers: {"swarmnet_floating_takeovers_total", "counter", "address",
+		"Times that the node has taken the floating address."},
+	FloatingConflicts: {"swarmnet_floating_conflicts_total", "counter", "address",
+		"Times that another host has answered for the floating address while the node held it."},
 	GossipMembers: {"swarmnet_gossip_members", "gauge", "state",
 		"Other nodes, as the gossip sees them: alive, suspect, dead or unknown."},
 	PathMTU: {"swarmnet_path_mtu_bytes", "gauge", "",

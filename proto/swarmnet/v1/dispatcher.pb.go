@@ -1865,7 +1865,9 @@ type ProbeRequest struct {
 	// A TCP port of the routing mesh to probe, too. 0: none.
 	Published uint32 `protobuf:"varint,3,opt,name=published,proto3" json:"published,omitempty"`
 	// Ports of the sender on which the caller got no answer.
-	Silent        []*ProbedPort `protobuf:"bytes,4,rep,name=silent,proto3" json:"silent,omitempty"`
+	Silent []*ProbedPort `protobuf:"bytes,4,rep,name=silent,proto3" json:"silent,omitempty"`
+	// Id of a floating address that the caller holds. If it is set, only that address is probed.
+	Floating      string `protobuf:"bytes,5,opt,name=floating,proto3" json:"floating,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1928,11 +1930,20 @@ func (x *ProbeRequest) GetSilent() []*ProbedPort {
 	return nil
 }
 
+func (x *ProbeRequest) GetFloating() string {
+	if x != nil {
+		return x.Floating
+	}
+	return ""
+}
+
 type ProbeAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Ports []*ProbedPort          `protobuf:"bytes,1,rep,name=ports,proto3" json:"ports,omitempty"`
 	// Rules of the sender's firewalls that may drop packets to the silent ports.
-	Blocks        []*FirewallBlock `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	Blocks []*FirewallBlock `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	// The results for each IP address of the floating address. Empty: the sender has no link for it.
+	Floating      []*ProbedAddress `protobuf:"bytes,3,rep,name=floating,proto3" json:"floating,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1981,6 +1992,85 @@ func (x *ProbeAnswer) GetBlocks() []*FirewallBlock {
 	return nil
 }
 
+func (x *ProbeAnswer) GetFloating() []*ProbedAddress {
+	if x != nil {
+		return x.Floating
+	}
+	return nil
+}
+
+// ProbedAddress is the result of probing one IP address of a floating address.
+type ProbedAddress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ip    []byte                 `protobuf:"bytes,1,opt,name=ip,proto3" json:"ip,omitempty"`
+	// MAC addresses of the hosts that answer for it by ARP or NDP.
+	Macs [][]byte `protobuf:"bytes,2,rep,name=macs,proto3" json:"macs,omitempty"`
+	// TCP segments to the address are answered.
+	Reached bool `protobuf:"varint,3,opt,name=reached,proto3" json:"reached,omitempty"`
+	// Those to the holder's own address are.
+	HolderReached bool `protobuf:"varint,4,opt,name=holder_reached,json=holderReached,proto3" json:"holder_reached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbedAddress) Reset() {
+	*x = ProbedAddress{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbedAddress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbedAddress) ProtoMessage() {}
+
+func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbedAddress.ProtoReflect.Descriptor instead.
+func (*ProbedAddress) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ProbedAddress) GetIp() []byte {
+	if x != nil {
+		return x.Ip
+	}
+	return nil
+}
+
+func (x *ProbedAddress) GetMacs() [][]byte {
+	if x != nil {
+		return x.Macs
+	}
+	return nil
+}
+
+func (x *ProbedAddress) GetReached() bool {
+	if x != nil {
+		return x.Reached
+	}
+	return false
+}
+
+func (x *ProbedAddress) GetHolderReached() bool {
+	if x != nil {
+		return x.HolderReached
+	}
+	return false
+}
+
 type ProbedPort struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -1996,7 +2086,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2098,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2111,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -2066,7 +2156,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2078,7 +2168,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2091,7 +2181,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -2127,7 +2217,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2139,7 +2229,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2152,7 +2242,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -2179,7 +2269,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2281,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2294,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -2236,7 +2326,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2338,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2351,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -2351,7 +2441,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2453,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2466,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -2549,15 +2639,22 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"portHolder\x129\n" +
 	"\bfloating\x18\n" +
 	" \x01(\v2\x1b.swarmnet.v1.FloatingAnswerH\x00R\bfloatingB\x06\n" +
-	"\x04what\"\x81\x01\n" +
+	"\x04what\"\x9d\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
 	"\tpublished\x18\x03 \x01(\rR\tpublished\x12/\n" +
-	"\x06silent\x18\x04 \x03(\v2\x17.swarmnet.v1.ProbedPortR\x06silent\"p\n" +
+	"\x06silent\x18\x04 \x03(\v2\x17.swarmnet.v1.ProbedPortR\x06silent\x12\x1a\n" +
+	"\bfloating\x18\x05 \x01(\tR\bfloating\"\xa8\x01\n" +
 	"\vProbeAnswer\x12-\n" +
 	"\x05ports\x18\x01 \x03(\v2\x17.swarmnet.v1.ProbedPortR\x05ports\x122\n" +
-	"\x06blocks\x18\x02 \x03(\v2\x1a.swarmnet.v1.FirewallBlockR\x06blocks\"p\n" +
+	"\x06blocks\x18\x02 \x03(\v2\x1a.swarmnet.v1.FirewallBlockR\x06blocks\x126\n" +
+	"\bfloating\x18\x03 \x03(\v2\x1a.swarmnet.v1.ProbedAddressR\bfloating\"t\n" +
+	"\rProbedAddress\x12\x0e\n" +
+	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x12\n" +
+	"\x04macs\x18\x02 \x03(\fR\x04macs\x12\x18\n" +
+	"\areached\x18\x03 \x01(\bR\areached\x12%\n" +
+	"\x0eholder_reached\x18\x04 \x01(\bR\rholderReached\"p\n" +
 	"\n" +
 	"ProbedPort\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1a\n" +
@@ -2614,7 +2711,7 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*ReportUseRequest)(nil),      // 0: swarmnet.v1.ReportUseRequest
 	(*ReportUseResponse)(nil),     // 1: swarmnet.v1.ReportUseResponse
@@ -2643,41 +2740,42 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*Answer)(nil),                // 24: swarmnet.v1.Answer
 	(*ProbeRequest)(nil),          // 25: swarmnet.v1.ProbeRequest
 	(*ProbeAnswer)(nil),           // 26: swarmnet.v1.ProbeAnswer
-	(*ProbedPort)(nil),            // 27: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 28: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 29: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 30: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 31: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 32: swarmnet.v1.AssignmentDelta
-	(*AddressUse)(nil),            // 33: swarmnet.v1.AddressUse
-	(*NetworkAttachment)(nil),     // 34: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 35: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 36: swarmnet.v1.Endpoint
-	(*FloatingReport)(nil),        // 37: swarmnet.v1.FloatingReport
-	(*NodeDescription)(nil),       // 38: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 39: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 40: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 41: swarmnet.v1.PartFailure
-	(*TraceRequest)(nil),          // 42: swarmnet.v1.TraceRequest
-	(*FloatingSpec)(nil),          // 43: swarmnet.v1.FloatingSpec
-	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 45: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 46: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 47: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 48: swarmnet.v1.NodeDrift
-	(*durationpb.Duration)(nil),   // 49: google.protobuf.Duration
-	(*ClusterView)(nil),           // 50: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 51: swarmnet.v1.Node
-	(*Service)(nil),               // 52: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 53: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 54: swarmnet.v1.Task
-	(*Secret)(nil),                // 55: swarmnet.v1.Secret
+	(*ProbedAddress)(nil),         // 27: swarmnet.v1.ProbedAddress
+	(*ProbedPort)(nil),            // 28: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 29: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 30: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 31: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 32: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 33: swarmnet.v1.AssignmentDelta
+	(*AddressUse)(nil),            // 34: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 35: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 36: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 37: swarmnet.v1.Endpoint
+	(*FloatingReport)(nil),        // 38: swarmnet.v1.FloatingReport
+	(*NodeDescription)(nil),       // 39: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 40: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 41: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 42: swarmnet.v1.PartFailure
+	(*TraceRequest)(nil),          // 43: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 44: swarmnet.v1.FloatingSpec
+	(*timestamppb.Timestamp)(nil), // 45: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 46: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 47: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 48: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 49: swarmnet.v1.NodeDrift
+	(*durationpb.Duration)(nil),   // 50: google.protobuf.Duration
+	(*ClusterView)(nil),           // 51: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 52: swarmnet.v1.Node
+	(*Service)(nil),               // 53: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 54: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 55: swarmnet.v1.Task
+	(*Secret)(nil),                // 56: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	33, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
-	34, // 1: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	35, // 2: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	36, // 3: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	34, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	35, // 1: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	36, // 2: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	37, // 3: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
 	11, // 4: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
 	12, // 5: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
 	13, // 6: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
@@ -2686,64 +2784,65 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	16, // 9: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
 	24, // 10: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
 	9,  // 11: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
-	37, // 12: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
-	38, // 13: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	38, // 12: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
+	39, // 13: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
 	14, // 14: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	39, // 15: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	40, // 16: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	41, // 17: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	29, // 18: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	31, // 19: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	32, // 20: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	30, // 21: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	40, // 15: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	41, // 16: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	42, // 17: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	30, // 18: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	32, // 19: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	33, // 20: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	31, // 21: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
 	19, // 22: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
 	22, // 23: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
 	25, // 24: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	42, // 25: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	43, // 25: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
 	20, // 26: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	43, // 27: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
-	44, // 28: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	44, // 27: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	45, // 28: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
 	19, // 29: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	44, // 30: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	45, // 31: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	44, // 32: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	46, // 33: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	45, // 30: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	46, // 31: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	45, // 32: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	47, // 33: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
 	23, // 34: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
 	26, // 35: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	47, // 36: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	48, // 37: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	48, // 36: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	49, // 37: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
 	10, // 38: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	27, // 39: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	27, // 40: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	28, // 41: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	49, // 42: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	50, // 43: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	51, // 44: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	35, // 45: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	52, // 46: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	53, // 47: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	54, // 48: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	55, // 49: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	31, // 50: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	8,  // 51: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	2,  // 52: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	3,  // 53: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	6,  // 54: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	0,  // 55: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	25, // 56: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	21, // 57: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	18, // 58: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	5,  // 59: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	4,  // 60: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	7,  // 61: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	1,  // 62: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	26, // 63: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	24, // 64: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	58, // [58:65] is the sub-list for method output_type
-	51, // [51:58] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	28, // 39: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	28, // 40: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	29, // 41: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	27, // 42: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	50, // 43: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	51, // 44: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	52, // 45: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	36, // 46: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	53, // 47: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	54, // 48: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	55, // 49: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	56, // 50: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	32, // 51: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	8,  // 52: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	2,  // 53: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	3,  // 54: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	6,  // 55: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	0,  // 56: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	25, // 57: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	21, // 58: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	18, // 59: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	5,  // 60: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	4,  // 61: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	7,  // 62: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	1,  // 63: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	26, // 64: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	24, // 65: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	59, // [59:66] is the sub-list for method output_type
+	52, // [52:59] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -2799,7 +2898,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,102 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/internal/floatloop"
+	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/gossip"
+	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/internal/nft"
+)
+
+// handOverTimeout is the time in which other nodes must take the floating addresses of a node that goes.
+const handOverTimeout = 3 * time.Second
+
+// floatingGossip is the part of the gossip that has the rows about floating addresses.
+type floatingGossip interface {
+	SetFloating(swarmnet.FloatingID, []byte)
+	Floating() gossip.FloatingRows
+}
+
+// floater holds floating addresses. A node outside a cluster has none.
+type floater struct {
+	*floatloop.Loop
+	host   fkernel.Host
+	gossip floatingGossip
+}
+
+// newFloater returns the floater of an agent with the real parts, or nil.
+func (a *Agent) newFloater() *floater {
+	rows, ok := a.parts.gossip.(floatingGossip)
+	fabric, real := a.parts.fabric.(kernelFabric)
+	if !ok || !real {
+		return nil
+	}
+	f := &floater{host: fkernel.Host{Clocks: fabric.clocks}, gossip: rows}
+	f.Loop = floatloop.New(floatloop.Config{
+		Host: f.host, File: a.cfg.floatingFile(), Resync: a.cfg.resync, Publish: rows.SetFloating,
+		Report: a.session.Floating, Drift: a.driftOf(swarmnet.PartFloating, ""), Logger: a.cfg.Logger,
+	})
+	return f
+}
+
+// followFloating passes the current inputs to the elections.
+func (a *Agent) followFloating(r session.Reading) {
+	if a.floater == nil {
+		return
+	}
+	w := floatloop.World{Self: r.Set.Self, Addresses: r.Set.Cluster.Floating, Stored: !r.Live}
+	if len(w.Addresses) > 0 {
+		mesh := a.mesh.Status()
+		w.Nodes, w.Liveness, w.Rows = r.Set.Nodes, a.parts.gossip.View().Nodes, a.floater.gossip.Floating()
+		w.Manager, w.Ready = r.Manager != "", mesh.Applied > 0 && mesh.Err == nil
+	}
+	a.floater.Follow(w)
+}
+
+// floatingStatus returns the state of each floating address, and the error of their last pass over the kernel.
+func (a *Agent) floatingStatus() ([]floatloop.Status, error) {
+	if a.floater == nil {
+		return nil, nil
+	}
+	return a.floater.Status()
+}
+
+// HandOver offers the node's floating addresses to other nodes, and waits a short time until they are taken. The node
+// takes none afterwards, so the agent must end soon.
+func (a *Agent) HandOver(ctx context.Context) {
+	if a.floater == nil {
+		return
+	}
+	a.floater.Close()
+	if len(a.Assigned().Nodes) == 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
+	poll(ctx, func() bool {
+		all, _ := a.floatingStatus()
+		return !slices.ContainsFunc(all, func(s floatloop.Status) bool { return s.Held })
+	})
+}
+
+// removeFloating removes the floating addresses from the host, with their rules and their file.
+func removeFloating(ctx context.Context, cfg Config) error {
+	return errors.Join(fkernel.Host{Clocks: &nft.Clocks{}}.Remove(ctx), os.RemoveAll(cfg.floatingFile()))
+}
+
+func (a *Agent) collectFloating(s *metrics.Scrape) {
+	all, _ := a.floatingStatus()
+	for _, f := range all {
+		s.AddBool(metrics.FloatingHeld, f.Held, f.Address.Spec.Name)
+		s.Add(metrics.FloatingTakeovers, float64(f.Takeovers), f.Address.Spec.Name)
+		s.Add(metrics.FloatingConflicts, float64(f.Conflicts), f.Address.Spec.Name)
+	}
+}

@@ -1,0 +1,204 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/floating"
+	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// floatingProbers is the number of nodes that a holder asks until one has a link for the address.
+	floatingProbers = 3
+	// floatingDialTimeout covers one repetition of the SYN.
+	floatingDialTimeout = 1500 * time.Millisecond
+	// discardPort is probed if nothing is published. A refusal is an answer, too.
+	discardPort = 9
+)
+
+// answerFloating tells a manager whether this node could hold an address, and whether a host uses it.
+func answerFloating(ctx context.Context, spec swarmnet.FloatingSpec) (*pb.FloatingAnswer, error) {
+	view, err := fkernel.Host{}.Read()
+	if err != nil {
+		return nil, err
+	}
+	link, whyNot := view.LinkFor(spec)
+	answer := &pb.FloatingAnswer{Interface: link.Name, WhyNot: whyNot}
+	macs := map[netip.Addr][]swarmnet.MAC{}
+	if link.Index != 0 {
+		if macs, err = (fkernel.Host{}).Who(ctx, view, link, spec.IPs); err != nil {
+			return nil, err
+		}
+	}
+	for _, ip := range slices.Backward(spec.IPs) {
+		if mac, own := view.Uses(ip); own {
+			answer.Used, answer.Mac = ip.AsSlice(), mac[:]
+		} else if len(macs[ip]) > 0 {
+			answer.Used, answer.Mac = ip.AsSlice(), macs[ip][0][:]
+		}
+	}
+	return answer, nil
+}
+
+// ProbeFloating probes a floating address that another node holds. The answer is empty if this node has no link for it.
+func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holder swarmnet.NodeID,
+) (*pb.ProbeAnswer, error) {
+	set := a.Assigned()
+	at := slices.IndexFunc(set.Cluster.Floating, func(f swarmnet.FloatingAddress) bool { return f.ID == id })
+	if at < 0 || a.floater == nil {
+		return nil, errors.New("it does not know the address yet")
+	}
+	spec, answer := set.Cluster.Floating[at].Spec, &pb.ProbeAnswer{}
+	view, err := a.floater.host.Read()
+	link, _ := view.LinkFor(spec)
+	if err != nil || link.Index == 0 {
+		return answer, err
+	}
+	macs, err := a.floater.host.Who(ctx, view, link, spec.IPs)
+	if err != nil {
+		return nil, err
+	}
+	own := a.floatingRows(id)[holder].Own
+	var wg sync.WaitGroup
+	for _, ip := range spec.IPs {
+		p := &pb.ProbedAddress{Ip: ip.AsSlice()}
+		for _, mac := range macs[ip] {
+			p.Macs = append(p.Macs, mac[:])
+		}
+		if answer.Floating = append(answer.Floating, p); len(p.Macs) > 0 {
+			port := probedPort(set)
+			wg.Go(func() { p.Reached = answersTCP(ctx, ip, port) })
+			wg.Go(func() { p.HolderReached = answersTCP(ctx, fkernel.OfFamily(own, ip), port) })
+		}
+	}
+	wg.Wait()
+	return answer, nil
+}
+
+// floatingRows returns the rows of all nodes about an address.
+func (a *Agent) floatingRows(id swarmnet.FloatingID) map[swarmnet.NodeID]floating.Row {
+	return floating.DecodeRows(a.floater.gossip.Floating()[id], "")
+}
+
+// probedPort returns a TCP port that a holder treats alike on all its addresses. A published one passes its firewall.
+func probedPort(set swarmnet.AssignmentSet) (port uint16) {
+	for _, v := range set.Services {
+		for _, p := range v.IngressPorts() {
+			if p.Protocol == swarmnet.TCP && !p.HostIP.IsValid() {
+				port = max(port, p.Published)
+			}
+		}
+	}
+	return cmp.Or(port, discardPort)
+}
+
+func answersTCP(ctx context.Context, ip netip.Addr, port uint16) bool {
+	if !ip.IsValid() {
+		return false
+	}
+	d := net.Dialer{Timeout: floatingDialTimeout}
+	c, err := d.DialContext(ctx, "tcp", netip.AddrPortFrom(ip, port).String())
+	if err == nil {
+		c.Close()
+	}
+	return err == nil || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// FloatingFacts probes each floating address for doctor. If this node holds one, it asks another node to do so.
+func (a *Agent) FloatingFacts(ctx context.Context) []doctor.Floating {
+	all, _ := a.floatingStatus()
+	facts := make([]doctor.Floating, len(all))
+	var wg sync.WaitGroup
+	turns := make(chan struct{}, 16) // another node limits the probes that it sends at a time
+	for i, s := range all {
+		wg.Go(func() {
+			turns <- struct{}{}
+			facts[i] = a.floatingFact(ctx, s.Address, s.Held)
+			<-turns
+		})
+	}
+	wg.Wait()
+	return facts
+}
+
+func (a *Agent) floatingFact(ctx context.Context, addr swarmnet.FloatingAddress, held bool) doctor.Floating {
+	set, live, rows := a.Assigned(), a.parts.gossip.View().Nodes, a.floatingRows(addr.ID)
+	f := doctor.Floating{Name: addr.Spec.Name, Nodes: map[swarmnet.MAC]string{}}
+	var holder swarmnet.NodeID
+	for id, r := range rows {
+		f.Nodes[r.MAC] = set.Nodes[id].Name()
+		if r.State.Holds() && live[id] != gossip.Dead && r.Term > rows[holder].Term {
+			holder = id
+		}
+	}
+	probers := []swarmnet.NodeID{set.Self}
+	if held {
+		holder, probers = set.Self, probersFor(addr.Spec, set, live)
+	}
+	if holder != "" {
+		f.Holder = set.Nodes[holder].Name()
+	}
+	f.Unprobed = "no other node is there"
+	for _, id := range probers {
+		var answer *pb.ProbeAnswer
+		var err error
+		if f.Prober = set.Nodes[id].Name(); id == set.Self {
+			answer, err = a.ProbeFloating(ctx, addr.ID, holder)
+		} else {
+			answer, err = a.RequestProbe(ctx, &pb.ProbeRequest{From: string(id), Floating: string(addr.ID)})
+		}
+		if f.Probes = probedAddresses(answer); len(f.Probes) > 0 {
+			break
+		}
+		if f.Unprobed = f.Prober + " has no link for it"; err != nil {
+			f.Unprobed = fmt.Sprintf("%s sent no probes: %q", f.Prober, oneLine(err))
+			break
+		}
+	}
+	return f
+}
+
+// probersFor returns some other nodes that are alive, candidates first.
+func probersFor(spec swarmnet.FloatingSpec, set swarmnet.AssignmentSet, live map[swarmnet.NodeID]gossip.Liveness,
+) []swarmnet.NodeID {
+	var first, rest []swarmnet.NodeID
+	for _, id := range slices.Sorted(maps.Keys(set.Nodes)) {
+		switch n := set.Nodes[id]; {
+		case id == set.Self || live[id] == gossip.Dead || n.Description.FeatureLevel < swarmnet.FloatingLevel:
+		case spec.Matches(n):
+			first = append(first, id)
+		default:
+			rest = append(rest, id)
+		}
+	}
+	all := append(first, rest...)
+	return all[:min(len(all), floatingProbers)]
+}
+
+func probedAddresses(answer *pb.ProbeAnswer) (out []doctor.FloatingProbe) {
+	for _, m := range answer.GetFloating() {
+		p := doctor.FloatingProbe{Reached: m.GetReached(), HolderReached: m.GetHolderReached()}
+		p.IP, _ = netip.AddrFromSlice(m.GetIp())
+		for _, mac := range m.GetMacs() {
+			if len(mac) == len(swarmnet.MAC{}) {
+				p.MACs = append(p.MACs, swarmnet.MAC(mac))
+			}
+		}
+		out = append(out, p)
+	}
+	return out
+}

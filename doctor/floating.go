@@ -1,0 +1,74 @@
+package doctor
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Floating is the result of probing a floating address from a node that does not hold it.
+type Floating struct {
+	Name string
+	// Holder and Prober are names of nodes. Holder is empty if gossip knows none.
+	Holder, Prober string
+	// Nodes has the names of the holders and former holders, by their MAC.
+	Nodes  map[swarmnet.MAC]string
+	Probes []FloatingProbe
+	// Unprobed is the reason if there are no probes.
+	Unprobed string
+}
+
+// FloatingProbe is the result for one IP address.
+type FloatingProbe struct {
+	IP   netip.Addr
+	MACs []swarmnet.MAC // of the hosts that answer by ARP or NDP
+	// Reached is set if a TCP segment to the address is answered, and HolderReached if one to the holder's own is.
+	Reached, HolderReached bool
+}
+
+const allowFloating = "allow the address on the switch ports of all nodes that may hold it; " +
+	"clouds and hypervisors call this port security, source check or allowed address pairs"
+
+func floatingAddresses(f Facts) (out []Finding) {
+	for _, a := range f.Floating {
+		var found []Finding
+		for _, p := range a.Probes {
+			found = append(found, a.problems(p)...)
+		}
+		switch {
+		case found != nil:
+		case a.Probes == nil:
+			found = one("floating", Note, fmt.Sprintf("%s was not probed: %s", a.Name, a.Unprobed), "")
+		default:
+			holder := a.Nodes[a.Probes[0].MACs[0]]
+			found = one("floating", OK, fmt.Sprintf("%s answers probes from %s for %s", holder, a.Prober, a.Name), "")
+		}
+		out = append(out, found...)
+	}
+	return out
+}
+
+func (a Floating) problems(p FloatingProbe) []Finding {
+	wrong := func(cure, format string, args ...any) []Finding {
+		return one("floating", Wrong, fmt.Sprintf("%s (%s): ", a.Name, p.IP)+fmt.Sprintf(format, args...), cure)
+	}
+	foreign := slices.IndexFunc(p.MACs, func(mac swarmnet.MAC) bool { return a.Nodes[mac] == "" })
+	switch {
+	case foreign >= 0:
+		return wrong("remove the address from that host, or float another one",
+			"the host with MAC %s answers for it", p.MACs[foreign])
+	case len(p.MACs) > 1:
+		return wrong("see that the daemons of both run",
+			"%s and %s answer for it", a.Nodes[p.MACs[0]], a.Nodes[p.MACs[1]])
+	case len(p.MACs) == 0 && a.Holder == "":
+		return wrong("see `swarmnet address ls` on a manager", "no node holds it")
+	case len(p.MACs) == 0:
+		return wrong(allowFloating, "%s holds it, but the LAN brings %s no answer by ARP or NDP", a.Holder, a.Prober)
+	case !p.Reached && p.HolderReached:
+		return wrong(allowFloating, "%s reaches %s at its own address, but the LAN does not let this one through",
+			a.Prober, a.Nodes[p.MACs[0]])
+	}
+	return nil
+}
