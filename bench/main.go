@@ -25,6 +25,7 @@ var scenarios = []scenario{
 	{"create", "from `service create` returning to the last node's port answering", createLatency},
 	{"away", "a service removed, and repaired after its node's firewall was emptied, against its creation", comeAndGo},
 	{"removal", "from `node rm` until the node's packets and its gossip key are refused", removal},
+	{"floating", "from a power cut of its holder until a floating address answers again", floatingGap},
 	{"scale", "3 to 100 tasks on three nodes: all running, all in DNS everywhere", scaleUp},
 	{"sandboxes", "1,000 sandboxes on one node: started, removed, and what the daemon holds for each", manyOnOneNode},
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
@@ -48,7 +49,7 @@ var scenarios = []scenario{
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
 	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
-	"swarm", "balancing", "startup", "growth", "sizes",
+	"floating", "swarm", "balancing", "startup", "growth", "sizes",
 }
 
 func main() {

@@ -32,6 +32,10 @@ func TestMain(m *testing.M) {
 		fmt.Println(readMain(os.Args[2]))
 		os.Exit(0)
 	}
+	if len(os.Args) == 2 && os.Args[1] == whoArg {
+		fmt.Fprintln(os.Stderr, whoMain())
+		os.Exit(1)
+	}
 	if len(os.Args) > 3 && os.Args[1] == runAsArg {
 		fmt.Fprintln(os.Stderr, runWithout(os.Args[2:]))
 		os.Exit(1)

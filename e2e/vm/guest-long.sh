@@ -8,11 +8,13 @@ run() {
 # The guest has no nft(8), which the tests of saved tables need.
 run ingress-kernel '^TestKernel' '^TestKernelSaved'
 run overlay-kernel '^TestKernel' '^TestKernelSaved'
+run internal-floating-kernel '^TestKernel' '^TestKernelSaved'
 # Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 run e2e '^TestE2E(PublishedPort|NamesAndVIP|PortThatAnotherHolds|UDPClientMoves|BalancerIsTold|PolicyOnEveryWay|Limits)$'
 run e2e '^TestE2E(StartFirstAnswersThroughout|RemovedServiceIsGone|NodeDies|ExternalService|IPVSRepaired)$'
 run e2e '^TestE2EIPVSBesideOtherBalancers$'
+run e2e '^TestE2EFloatingKeepsConnections$'
 run e2e '^TestE2EConnectionsToTasks$/stopping'
 (export SWARMNET_BALANCER=auto && run e2e '^TestE2E(BalancerIsTold|NamesAndVIP|ConnectionsToDeadTasksAreReset)$')
 run agent '^TestKernelHealing$'
