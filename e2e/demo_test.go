@@ -33,7 +33,7 @@ func TestE2EDemo(t *testing.T) {
 			if attr == nil && lab.CanRunContainerd() == nil {
 				containers = "reached 3 containers"
 			}
-			for _, want := range []string{"== Measured", containers, "everything checked out"} {
+			for _, want := range []string{"== Measured", "answered again", containers, "everything checked out"} {
 				if !strings.Contains(string(out), want) {
 					t.Errorf("it does not print %q:\n%s", want, out)
 				}

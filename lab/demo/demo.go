@@ -60,7 +60,9 @@ func Run(ctx context.Context, w io.Writer, c Config) (err error) {
 		{"The published port, on every node, from outside", t.mesh},
 	}
 	if !c.Short {
-		steps = append(steps, step{"A node is cut off and loses its power while requests go on", t.failure}, step{"The node comes back", t.back})
+		steps = append(steps, step{"One address for the cluster", t.floating},
+			step{"Its holder is cut off and loses its power while requests go on", t.failure},
+			step{"The node comes back", t.back})
 	}
 	steps = append(steps, step{"A stack of containers, from a Compose file", t.containers})
 	for i, s := range steps {

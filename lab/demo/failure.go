@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -22,7 +23,28 @@ const victim = "n3"
 // has recovered.
 const enough = 300
 
-// failure cuts the network of n3 and then powers it off, while 100 requests per second go to the other two nodes.
+// front returns the floating address, which is a free one of the lab's LAN.
+func (t *tour) front() netip.Addr {
+	if t.ipv6 {
+		return netip.MustParseAddr("2001:db8::100")
+	}
+	return netip.MustParseAddr("192.0.2.100")
+}
+
+func (t *tour) frontURL() string { return "http://" + netip.AddrPortFrom(t.front(), webPort).String() }
+
+// floating creates the floating address, and moves it to the node that will fail.
+func (t *tour) floating(ctx context.Context) error {
+	for _, args := range [][]string{{"create", "--ip", t.front().String(), "front"}, {"move", "front", victim}, {"ls"}} {
+		if _, err := t.show(ctx, "n1", append([]string{"address"}, args...)...); err != nil {
+			return err
+		}
+	}
+	return t.answers(ctx, t.frontURL())
+}
+
+// failure cuts the network of n3 and then powers it off, while 100 requests per second go to the floating address that it
+// holds.
 func (t *tour) failure(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -30,11 +52,13 @@ func (t *tour) failure(ctx context.Context) error {
 	if err := load.waitFor(ctx, 200); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.w, "\n# 100 requests a second go through n1 and n2 …\n\n$ swarmnet lab cut --name %s %s\n", t.name, victim)
+	t.say(fmt.Sprintf("100 requests a second go to %s, which %s holds …", t.front(), victim))
+	fmt.Fprintf(t.w, "\n$ swarmnet lab cut --name %s %s\n", t.name, victim)
 	cut := time.Now()
 	if err := t.lab.Cut(victim); err != nil {
 		return err
 	}
+	off := time.Now()
 	time.Sleep(time.Second) // the node continues alone for a moment, which is the harder case
 	fmt.Fprintf(t.w, "$ swarmnet lab kill --name %s %s\n", t.name, victim)
 	if err := t.lab.Kill(victim); err != nil {
@@ -60,6 +84,9 @@ func (t *tour) failure(ctx context.Context) error {
 	if _, err := t.show(ctx, "n1", "node", "ls"); err != nil {
 		return err
 	}
+	if _, err := t.show(ctx, "n1", "address", "ls"); err != nil {
+		return err
+	}
 	failed, last, why := 0, time.Duration(0), ""
 	for _, r := range replies {
 		if r.Err == "" {
@@ -74,9 +101,21 @@ func (t *tour) failure(ctx context.Context) error {
 	t.check(true, "the task runs elsewhere %.1f s after the cut", elsewhere.Seconds())
 	t.measured("requests made while a node was cut off and killed", "%d", len(replies))
 	t.measured("of them failed", "%d", failed)
+	t.measured("from the cut until the floating address answered again", "%.1f s",
+		firstAnswer(replies, off).Sub(cut).Seconds())
 	t.measured("from the cut to the last request that failed", "%.1f s", last.Seconds())
 	t.measured("from the cut until the lost task ran elsewhere", "%.1f s", elsewhere.Seconds())
 	return nil
+}
+
+// firstAnswer returns the time of the first answer to a request that was made after a given time.
+func firstAnswer(replies []probe.Reply, since time.Time) (first time.Time) {
+	for _, r := range replies {
+		if at := r.At.Add(r.Took); r.Err == "" && r.At.After(since) && (first.IsZero() || at.Before(first)) {
+			first = at
+		}
+	}
+	return first
 }
 
 type taskRow struct{ Name, Node, CurrentState, DesiredState string }
@@ -152,7 +191,7 @@ func (t *tour) startLoad(ctx context.Context) *load {
 		defer close(l.done)
 		var errs bytes.Buffer
 		code, err := t.lab.RunTo(ctx, l, &errs, lab.Command{Node: lab.Outside, Argv: []string{
-			"swarmnet", "probe", "load", "--rate", "100", "--duration", "1h", t.url("n1", webPort), t.url("n2", webPort),
+			"swarmnet", "probe", "load", "--rate", "100", "--duration", "1h", t.frontURL(),
 		}})
 		if err == nil && code != 0 {
 			err = fmt.Errorf("the load ended with status %d: %s", code, errs.String())
