@@ -69,7 +69,7 @@ test-full test-long:
 	.ci/run full
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
-SEEDED := ./gossip ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
+SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
 test-seeds:
 	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
@@ -187,7 +187,7 @@ e2e-vm-long: GUEST := e2e/vm/guest-long.sh
 e2e-vm e2e-vm-long: build
 	rm -rf $(VM) && mkdir -p $(VM)
 	cp $(BIN)/swarmnet $(VM)/
-	for p in ingress/kernel overlay/kernel agent agent/sandbox e2e; do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
+	for p in ingress/kernel overlay/kernel internal/floating/kernel agent agent/sandbox e2e; do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
 	$(GO) run ./e2e/vm -timeout 30m -files $(VM) $(VMFLAGS) $(GUEST) | $(CHECK)
 
 # The tests of the tests: plants bugs one at a time, outside the tree; each must be caught. NAME=wal tries those that begin so.
