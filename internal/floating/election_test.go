@@ -255,7 +255,8 @@ func TestFailoverAmongMany(t *testing.T) {
 		rows := w.holder().speaker.Floating()[w.address.ID]
 		t.Logf("%d without a link: a gap of %v; %d asked, %d witnessed, %d rows",
 			unlinked, w.mostNone, len(w.sent[Ask]), len(w.sent[Witness]), len(rows))
-		if len(w.sent[Ask]) > n/20 || len(w.sent[Witness]) > witnesses || len(rows) > 2 || w.mostNone > 3500*time.Millisecond {
+		if len(w.sent[Ask]) > n/20 || len(w.sent[Witness]) > witnesses || len(rows) > 2 ||
+			w.mostNone > 3500*time.Millisecond {
 			t.Error("that is too much")
 		}
 	}

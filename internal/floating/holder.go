@@ -95,7 +95,8 @@ func (e *Election) dismiss(now time.Time, in *Input, mac swarmnet.MAC) {
 	e.emitEach(in, Frame{Kind: Dismiss, To: mac})
 	h.dismissed, h.dismissedAt = mac, now
 	e.mem.Term = max(e.mem.Term, in.termOf(mac)+1) // it becomes the former holder at once
-	if now.After(h.announceUntil) {                // otherwise the next heartbeat is soon enough, and two hosts cannot race
+	// During announcements the next heartbeat is soon enough, so two hosts cannot race.
+	if now.After(h.announceUntil) {
 		e.emitEach(in, Frame{Kind: Announce})
 	}
 	h.announceUntil = now.Add(announceFor)
