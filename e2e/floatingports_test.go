@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/cli/probe"
 	"github.com/swarmnet/swarmnet/lab"
 )
 
@@ -38,14 +39,16 @@ func TestE2EPortsOnFloatingAddresses(t *testing.T) {
 				t.Errorf("%s on %s, from n2: %v", url, holder, err)
 			}
 		}
-		tally(t, c.askAll(1, "udp://192.0.2.101:443", "http://192.0.2.101:8080"))
+		tally(t, c.askAll(1, "http://192.0.2.101:8080"))
+		tally(t, decode[[]probe.Reply](t, c.must(lab.Outside, "probe", "udp", "--timeout", clientTimeout,
+			"192.0.2.101:443")))
 		if r := c.ask(1, fmt.Sprintf("http://%s:443", lab.Addr(holder)))[0]; r.Err == "" {
 			t.Errorf("the port answers on the address of %s", holder)
 		}
 	}
 	s.run(0, "swarmnet run --rm --network app -- swarmnet probe ask http://192.0.2.102:443", "two.1")
 	s.run(0, "swarmnet run -d --name client --network app -- sleep 1d; swarmnet trace client 192.0.2.102:443",
-		"port 443/tcp of address two is service two")
+		"port 443/tcp of address two is published by service two")
 	s.run(1, "swarmnet address rm one", "in use by service one")
 	s.run(0, "swarmnet events --since 10m --until 0s --filter type=address", "holder=n3")
 
@@ -54,5 +57,5 @@ func TestE2EPortsOnFloatingAddresses(t *testing.T) {
 		"  b: {image: "+pinnedImage+", deploy: {replicas: 0},"+
 		" ports: [{target: 80, published: 444, host_ip: 192.0.2.102}]}")
 	s.run(0, "swarmnet stack deploy -c stack.yml s; swarmnet stack services s",
-		"192.0.2.101:444->80/tcp", "192.0.2.102:444->80/tcp", "!host")
+		"192.0.2.101:444->80/tcp", "192.0.2.102:444->80/tcp", "!(host)")
 }
