@@ -5,6 +5,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/gossip"
 )
 
@@ -15,12 +16,7 @@ type row struct {
 
 // report passes on the status of a task if it has changed.
 func (r *runner) report(want desired.Task, st swarmnet.TaskStatus) error {
-	was := r.reported
-	same := st.State == was.State && st.Err == was.Err && st.Message == was.Message && st.Health == was.Health
-	// An earlier daemon has reported this already. Only the health of a sandbox changes within one state.
-	known := st.State == want.Status.State && was == (swarmnet.TaskStatus{}) &&
-		(!want.Standalone() || st.Health == want.Status.Health)
-	if same || st.State < want.Status.State || known {
+	if !task.MustReport(want.Task, st, r.reported) {
 		return nil
 	}
 	if st.At.IsZero() {

@@ -12,6 +12,12 @@ func simulationBugs() []Bug {
 		Test: data,
 		Why:  "After a restore, a task starts on the volume of one that still stops.",
 	}, {
+		Name: "data-never-ready", File: "agent/task/report.go",
+		Old:  " && st.State != swarmnet.TaskPreparing &&",
+		New:  " &&",
+		Test: data,
+		Why:  "An update waits for ever if a daemon restarts while it pulls the new image.",
+	}, {
 		Name: "data-leaves-its-volume", File: "manager/scheduler/home.go",
 		Old:  "	case t.Spec.Pinned():\n",
 		New:  "	case false:\n",

@@ -145,9 +145,7 @@ func (r *runner) update(t desired.Task, revision uint64) {
 
 // report sends the task's status to the managers unless they know it already.
 func (r *runner) report(st swarmnet.TaskStatus) {
-	was, told := r.reported, r.want.Status.State
-	same := st.State == was.State && st.Err == was.Err && st.Message == was.Message
-	if same || st.State < told || st.State == told && was == (swarmnet.TaskStatus{}) {
+	if !task.MustReport(r.want.Task, st, r.reported) {
 		return
 	}
 	if st.At.IsZero() {

@@ -36,7 +36,11 @@ const few = 40
 func TestCutAndHeal(t *testing.T) { inTwoParts(t, Run, few, failedOnce) }
 
 // TestDataIsSafe shows that the conditions of dataChecks hold through outages, updates, drains and restores.
-func TestDataIsSafe(t *testing.T) { inTwoParts(t, RunWithData, few/2, nil) }
+func TestDataIsSafe(t *testing.T) {
+	inTwoParts(t, RunWithData, few/2, []uint64{
+		239, // a daemon that had restarted while a task was preparing never reported it as ready
+	})
+}
 
 type simulate func(seed uint64) (failures, trace []string)
 
