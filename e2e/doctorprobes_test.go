@@ -207,5 +207,5 @@ func TestE2EDoctorWarnsOfAFullIngressNetwork(t *testing.T) {
 	c := managerWithWorkers(t, 0)
 	c.bash("n1", `swarmnet network rm ingress
 		swarmnet network create -d overlay --ingress --subnet 10.9.0.0/30 ingress`)
-	c.diagnoses("n1", 0, "capacity note 1 of 1 addresses of the network ingress .*--ingress --subnet 10.255.0.0/20")
+	c.diagnoses("n1", 0, "capacity note 1 of 1 addresses of the network ingress .*--subnet-add auto ingress")
 }

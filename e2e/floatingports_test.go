@@ -21,7 +21,7 @@ func TestE2EPortsOnFloatingAddresses(t *testing.T) {
 		swarmnet address create --ip 192.0.2.103 three
 		create() { n=$1; shift; swarmnet service create --name $n --network app "$@" -- swarmnet whoami; }
 		create one -p published=443,target=80,ip=192.0.2.101 -p published=443,target=80,ip=192.0.2.101,protocol=udp
-		create two -p published=443,target=80,ip=192.0.2.102 -p 8080:80
+		create two -p published=443,target=80,ip=192.0.2.102 -p 8080:80 --affinity client-ip
 		create three --mode global -p published=443,target=80,ip=192.0.2.103,mode=host
 		swarmnet service ls`, "192.0.2.101:443->80/tcp")
 	client := lab.Addr(lab.Outside).String()
@@ -46,7 +46,11 @@ func TestE2EPortsOnFloatingAddresses(t *testing.T) {
 			t.Errorf("the port answers on the address of %s", holder)
 		}
 	}
-	s.run(0, "swarmnet run --rm --network app -- swarmnet probe ask http://192.0.2.102:443", "two.1")
+	for _, holder := range []string{"n1", "n3"} { // the sandbox is on n1
+		s.run(0, "swarmnet address move two "+holder+"; swarmnet run --rm --network app -- "+
+			"swarmnet probe ask --timeout "+clientTimeout+" http://192.0.2.102:443 http://192.0.2.102:8080",
+			"two.1", "two.1")
+	}
 	s.run(0, "swarmnet run -d --name client --network app -- sleep 1d; swarmnet trace client 192.0.2.102:443",
 		"port 443/tcp of address two is published by service two")
 	s.run(1, "swarmnet address rm one", "in use by service one")
@@ -58,4 +62,24 @@ func TestE2EPortsOnFloatingAddresses(t *testing.T) {
 		" ports: [{target: 80, published: 444, host_ip: 192.0.2.102}]}")
 	s.run(0, "swarmnet stack deploy -c stack.yml s; swarmnet stack services s",
 		"192.0.2.101:444->80/tcp", "192.0.2.102:444->80/tcp", "!(host)")
+}
+
+// TestE2EDashboardOfAddresses shows floating addresses in a browser, with and without a holder.
+func TestE2EDashboardOfAddresses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
+	c := managerWithWorkers(t, 1)
+	b := c.browser("n1")
+	c.bash("n1", `swarmnet address create --ip 192.0.2.100 --constraint node.role==worker front
+		swarmnet service create --name web -p published=443,target=80,ip=192.0.2.100 --constraint node.role==manager \
+			--affinity client-ip -- swarmnet whoami`)
+	url, _ := c.dashboard("n1")
+	b.open(url)
+	b.shows("#addresses", "front held 192.0.2.100 n2")
+	b.shows("#services", "web healthy 1 / 1 192.0.2.100:443→80/tcp")
+	b.click("#addresses a")
+	b.shows("#details", "Holder n2 Interface eth0 .* node.role==worker .* web .* holder=n2")
+	c.succeeds(c.Kill("n2"))
+	b.shows("#problems", "address front no holder")
 }
