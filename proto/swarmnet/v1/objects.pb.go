@@ -2847,7 +2847,7 @@ type PortSpec struct {
 	Published uint32 `protobuf:"varint,4,opt,name=published,proto3" json:"published,omitempty"`
 	// Nodes that publish the port. A sandbox needs the host mode.
 	Mode PublishMode `protobuf:"varint,5,opt,name=mode,proto3,enum=swarmnet.v1.PublishMode" json:"mode,omitempty"`
-	// Address of the host, only in host mode. Empty: all its addresses.
+	// Address of the host. In ingress mode it must be a floating address. Empty: all its addresses.
 	HostIp []byte `protobuf:"bytes,6,opt,name=host_ip,json=hostIp,proto3" json:"host_ip,omitempty"`
 	// Last port of a range that starts with published. The first free port of the range is used. 0: there is no range.
 	// Only for sandboxes.
