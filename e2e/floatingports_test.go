@@ -46,10 +46,12 @@ func TestE2EPortsOnFloatingAddresses(t *testing.T) {
 			t.Errorf("the port answers on the address of %s", holder)
 		}
 	}
+	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "--subnet", "10.66.0.0/24", "other")
 	for _, holder := range []string{"n1", "n3"} { // the sandbox is on n1
-		s.run(0, "swarmnet address move two "+holder+"; swarmnet run --rm --network app -- "+
-			"swarmnet probe ask --timeout "+clientTimeout+" http://192.0.2.102:443 http://192.0.2.102:8080",
-			"two.1", "two.1")
+		const seen = `"client":"10.66.0.`
+		s.run(0, "swarmnet address move two "+holder+"; swarmnet run --rm --network other -- swarmnet probe ask "+
+			"--count 2 --timeout "+clientTimeout+" http://192.0.2.102:443 http://192.0.2.102:8080",
+			"two.1", seen, "two.1", seen)
 	}
 	s.run(0, "swarmnet run -d --name client --network app -- sleep 1d; swarmnet trace client 192.0.2.102:443",
 		"port 443/tcp of address two is published by service two")

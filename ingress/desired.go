@@ -21,8 +21,8 @@ type Mesh struct {
 	Peers []Peer
 	// Ports are the published ports of this node, ordered by protocol, port and host address.
 	Ports []Port
-	// Gateways are the bridge addresses of this node's own networks, ordered. A connection to one of them is a
-	// connection to this node.
+	// Gateways are the bridge addresses of this node's own networks and the floating addresses, ordered. A sandbox's
+	// connection to a published port at one of them is a connection to this node, so no move of an address ends it.
 	Gateways []netip.Addr
 	// Subnets are the subnets of all networks that this node knows, ordered.
 	Subnets []Subnet

@@ -294,8 +294,11 @@ func localGateways(set swarmnet.AssignmentSet) []netip.Addr {
 			}
 		}
 	}
+	for _, a := range set.Cluster.Floating {
+		out = append(out, a.Spec.IPs...)
+	}
 	slices.SortFunc(out, netip.Addr.Compare)
-	return out
+	return slices.Compact(out)
 }
 
 // everyFamily accepts all addresses, because the fabric of a node forwards both families.

@@ -20,7 +20,7 @@ const hairpinName = "swarmnet_hairpin"
 // does this itself. If the packets went to the host and back, the task would see the fabric's address instead of the
 // client's:
 //
-//	set host4 { type ipv4_addr }              addresses of the host, and the gateways of its own networks
+//	set host4 { type ipv4_addr }              addresses of the host, and Mesh.Gateways
 //	map services4 { type inet_proto . inet_service : verdict }                 ports on all of these addresses
 //	map services4_at { type inet_proto . inet_service . ipv4_addr : verdict }  ports on one of them
 //	map tcp4, tcp4_at, udp4, …                backends of the ports, see portPicks
@@ -84,7 +84,7 @@ func hairpinTable(uplink string, m ingress.Mesh, ports []ingress.Port, host []ne
 }
 
 // hostAddrs returns the addresses at which sandboxes reach the host: those of all its devices, except for loopback
-// addresses, and the gateways of its own networks.
+// addresses, and Mesh.Gateways.
 func hostAddrs(cfg Config, m ingress.Mesh) ([]netip.Addr, error) {
 	c, err := nl.Open(cfg.HostNS)
 	if err != nil {
@@ -116,9 +116,6 @@ func staleHairpin(m ingress.Mesh, ports []ingress.Port, host []netip.Addr) func(
 	tasks := tasksByAddr(m)
 	udp := map[netip.AddrPort]bool{} // the zero address stands for all addresses
 	for _, p := range ports {
-		if p.Floating {
-			at[p.HostIP] = true
-		}
 		if p.Protocol == swarmnet.UDP && len(p.Backends) > 0 {
 			udp[netip.AddrPortFrom(p.HostIP, p.Published)] = true
 		}
