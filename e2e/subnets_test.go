@@ -72,7 +72,7 @@ func TestE2ENetworkGrows(t *testing.T) {
 	do := func(line string, pieces ...string) { c.bash("n1", "swarmnet "+line+" 2>&1", pieces...) }
 	do("network create -d overlay --attachable --ipv6 --subnet 10.7.0.0/28 --subnet fd07::/124 app")
 	c.box("box", "--network", "app")
-	do("service create --name web --replicas 11 --network app -p 8080:80 -- swarmnet whoami",
+	do("service create --name web --replicas 11 --network app -p 8080:80 "+checkedWhoami,
 		"13 of its 13 addresses in use", "`swarmnet network update --subnet-add auto app`")
 	first := c.runningTasks("n1", "web")
 	outside := c.load(40, web("n1"), web("n2"))
@@ -114,6 +114,9 @@ func TestE2ENetworkGrows(t *testing.T) {
 	tally(t, (&load{c, inside}).replies())
 }
 
+// checkedWhoami gets connections when it listens. Without a check it would after 1 s, too soon for an emulated machine.
+const checkedWhoami = "--health-tcp 80 --health-start-period 1h -- swarmnet whoami"
+
 // A node that finds the ingress network full takes part in the mesh when that has another subnet.
 func TestE2EIngressGrows(t *testing.T) {
 	if testing.Short() {
@@ -124,7 +127,7 @@ func TestE2EIngressGrows(t *testing.T) {
 	do := func(line string, pieces ...string) { c.bash("n1", "swarmnet "+line+" 2>&1", pieces...) }
 	do("network rm ingress")
 	do("network create -d overlay --ingress --ipv6 --subnet 10.8.0.0/29 --subnet fd08::/125 ingress")
-	do("service create --name web --replicas 4 -p 8080:80 -- swarmnet whoami", "--subnet-add auto ingress")
+	do("service create --name web --replicas 4 -p 8080:80 "+checkedWhoami, "--subnet-add auto ingress")
 	outside := c.load(40, web("n1"))
 	for range 2 {
 		_, err := c.Add(t.Context(), false)
