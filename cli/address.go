@@ -50,7 +50,7 @@ func parseConstraints(texts []string) (out []string, _ error) {
 }
 
 const (
-	interfaceHelp = "link that gets the address (default: the one in whose subnet it lies)"
+	interfaceHelp = "link that gets the address (default: the link in its subnet)"
 	detachHelp    = "do not wait until a node holds it"
 )
 
@@ -192,7 +192,7 @@ hold it, it moves with its open connections. A change after which no node could 
 		Args:    exactly("ADDRESS"), ValidArgsFunction: a.complete(1, addressNames)}
 	cmd.Flags().StringArrayVar(&addConstraints, "constraint-add", nil, "condition on its holder to add; repeatable")
 	cmd.Flags().StringArrayVar(&rmConstraints, "constraint-rm", nil, "condition to remove; repeatable")
-	cmd.Flags().StringVar(&link, "interface", "", `link that gets the address; "": the one in whose subnet it lies`)
+	cmd.Flags().StringVar(&link, "interface", "", `link that gets the address; "": the link in its subnet`)
 	cmd.Flags().StringArrayVar(&addLabels, "label-add", nil, "KEY=VALUE to set; repeatable")
 	cmd.Flags().StringArrayVar(&rmLabels, "label-rm", nil, "KEY of a label to remove; repeatable")
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, detachHelp)

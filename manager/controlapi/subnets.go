@@ -15,7 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// readForSubnets is read, and refuses a cluster whose networks have one subnet of each family.
+// readForSubnets returns the current state. It fails if the cluster's level allows no further subnets.
 func (s *Server) readForSubnets(ctx context.Context) (*state.State, error) {
 	v, err := s.read(ctx)
 	if err == nil && v.Level() < swarmnet.SubnetsLevel {
