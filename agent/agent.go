@@ -147,7 +147,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
-		Floating: answerFloating,
+		Floating: answerFloating, Journal: cfg.journalFile(),
 	})
 	a.floater = a.newFloater()
 	a.planned = a.session.Read().Set // the last one of the previous daemon

@@ -95,6 +95,7 @@ func (c Config) tunnelKeyFile() string   { return filepath.Join(c.DataDir, "wire
 func (c Config) cryptFile() string       { return filepath.Join(c.netnsDir(), kernel.CryptName) }
 func (c Config) tasksDir() string        { return filepath.Join(c.RunDir, "tasks") }
 func (c Config) netnsDir() string        { return filepath.Join(c.RunDir, "netns") }
+func (c Config) journalFile() string     { return filepath.Join(c.RunDir, "assignments.journal") }
 func (c Config) sysctlFile() string      { return filepath.Join(c.RunDir, "sysctls.json") }
 func (c Config) floatingFile() string    { return filepath.Join(c.RunDir, "floating.json") }
 func (c Config) fabricFile() string      { return filepath.Join(c.netnsDir(), kernel.FabricName) }

@@ -43,8 +43,8 @@ func (a *Agent) Leave(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	return errors.Join(os.RemoveAll(a.cfg.assignmentsFile()), os.RemoveAll(a.cfg.gossipKeyFile()),
-		os.RemoveAll(a.cfg.tunnelKeyFile()))
+	return errors.Join(os.RemoveAll(a.cfg.journalFile()), os.RemoveAll(a.cfg.assignmentsFile()),
+		os.RemoveAll(a.cfg.gossipKeyFile()), os.RemoveAll(a.cfg.tunnelKeyFile()))
 }
 
 // removeWorkloads ends all workloads but those to keep, and deletes their sandboxes. It returns their number.

@@ -56,7 +56,8 @@ func Reset(ctx context.Context, cfg Config) (Undone, error) {
 		return done, err
 	}
 	_ = os.Remove(cfg.netnsDir()) // it stays if it has namespaces of others
-	return done, errors.Join(os.RemoveAll(cfg.tasksDir()), os.RemoveAll(cfg.sysctlFile()))
+	return done, errors.Join(os.RemoveAll(cfg.tasksDir()), os.RemoveAll(cfg.sysctlFile()),
+		os.RemoveAll(cfg.journalFile()))
 }
 
 // restoreSysctls undoes the changes in a record, the newest first.

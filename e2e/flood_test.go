@@ -156,13 +156,14 @@ func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 }
 
 // TestE2ENoFailedRequestWithoutDaemons shows that clients do not notice the absence of daemons and managers, because
-// the state in the kernel remains.
+// the state in the kernel remains. That holds even if the disk has older assignments than the kernel, as n1's has.
 func TestE2ENoFailedRequestWithoutDaemons(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
 	}
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
+	c.bash("n1", "until mkdir "+c.Dir()+"/n1/data/agent/assignments.tmp; do sleep .1; done") // every save fails
 	c.createWhoami("web", 8080, 6)
 	f := c.floodAll(8080, three...)
 	for _, n := range three {

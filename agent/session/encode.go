@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -34,9 +35,7 @@ func (e *encoder) encode(set swarmnet.AssignmentSet) ([]byte, error) {
 	rest := set
 	rest.Nodes, rest.Networks, rest.Services, rest.Endpoints, rest.Tasks = nil, nil, nil, nil, nil
 	m := wire.AssignmentSetToProto(rest)
-	for _, s := range m.GetSecrets() {
-		s.Versions = nil // the name stays, so that a task still waits for its login
-	}
+	withoutContents(m)
 	out, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 0, e.size+e.size/16), m)
 	var one swarmnet.AssignmentSet
 	err = errors.Join(err,
@@ -47,6 +46,13 @@ func (e *encoder) encode(set swarmnet.AssignmentSet) ([]byte, error) {
 		e.tasks.add(&out, set.Tasks, &one, &one.Tasks))
 	e.size = len(out)
 	return out, err
+}
+
+// withoutContents removes the contents of secrets. Their names stay, so that a task still waits for its login.
+func withoutContents(m *pb.Assignments) {
+	for _, s := range m.GetSecrets() {
+		s.Versions = nil
+	}
 }
 
 // add appends the objects of all to out. field is their map in the empty set one.

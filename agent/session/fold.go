@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -23,6 +24,19 @@ func (f *Fold) Delta(d wire.Delta) bool {
 	}
 	f.set = d.Apply(f.set)
 	return true
+}
+
+// take calls Complete or Delta with the content of a message.
+func (f *Fold) take(m *pb.ManagerMessage) (fits bool, err error) {
+	if m.GetComplete() == nil {
+		d, err := wire.DeltaFromProto(m.GetDelta())
+		return err == nil && f.Delta(d), err
+	}
+	set, err := wire.AssignmentSetFromProto(m.GetComplete())
+	if err == nil {
+		f.Complete(set)
+	}
+	return err == nil, err
 }
 
 // Set returns the current set. The second result is false if there is none yet.

@@ -8,7 +8,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/sealed"
 )
 
-// A killed daemon must not start from a set without the policy that it has applied.
+// After a power failure, a node must not start from a set without the policy that it has applied.
 func TestAPolicyIsSavedBeforeItIsApplied(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "assignments")
 	s := New(Config{Path: path})
@@ -16,7 +16,7 @@ func TestAPolicyIsSavedBeforeItIsApplied(t *testing.T) {
 		next := set(uint64(i + 1))
 		next.Tasks["t"] = swarmnet.Task{ID: "t", Service: "db"}
 		next.Services["db"] = swarmnet.Service{ID: "db", Spec: swarmnet.ServiceSpec{AllowFrom: allowed}}
-		s.accept(next)
+		s.accept(next, nil)
 	}
 	if got, err := Load(path, sealed.Key{}); err != nil || !got.Services["db"].Spec.HasPolicy() {
 		t.Errorf("stored: %v, %v", got.Services, err)

@@ -11,8 +11,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/sealed"
 )
 
-// TestASlowDiskPutsOffNoSaving shows that a slow sync does not delay the saving of the next set, from which a killed
-// daemon would start.
+// TestASlowDiskPutsOffNoSaving shows that a slow sync does not delay the saving of the next set, from which the node
+// would start after a power failure.
 func TestASlowDiskPutsOffNoSaving(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "assignments")
 	synctest.Test(t, func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestSetThatArrivesAtTheStopIsSaved(t *testing.T) {
 		saving.Go(func() { s.saveSets(ctx, due) })
 		stop()
 		synctest.Wait()
-		s.accept(set(7, "a"))
+		s.accept(set(7, "a"), nil)
 		poke(due)
 		close(due)
 		saving.Wait()

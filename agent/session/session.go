@@ -32,7 +32,10 @@ type Config struct {
 	Describe func() swarmnet.NodeDescription
 	// Path is the file for the last set. If it is empty, the set is not saved.
 	Path string
-	// Key seals that file.
+	// Journal is the file for the changes that Path does not have yet. It belongs in a directory in memory. If it is
+	// empty, a daemon that was killed may start from an older set than it has applied.
+	Journal string
+	// Key seals these files.
 	Key sealed.Key
 	// Diff compares the node's kernel with the desired state. If it is nil, managers cannot request that.
 	Diff func(ctx context.Context) (swarmnet.NodeDiff, error)
@@ -85,6 +88,9 @@ type Session struct {
 
 	saving  sync.Mutex // held while the file is written
 	encoder encoder    // protected by saving
+
+	journaling sync.Mutex // held while the journal is ahead of set; it comes after saving
+	journal    journal    // protected by journaling
 }
 
 // New creates a session with the set on disk. It logs and ignores a damaged file, because the managers send the set
@@ -95,15 +101,25 @@ func New(cfg Config) *Session {
 	if cfg.Path == "" {
 		return s
 	}
+	var f Fold
 	set, err := Load(cfg.Path, cfg.Key)
-	switch {
-	case err == nil:
-		s.set, s.have = set, true
+	if err == nil {
+		f.Complete(set)
+	}
+	s.journal = journal{path: cfg.Journal, key: cfg.Key}
+	s.journal.replay(&f)
+	if s.set, s.have = f.Set(); s.have {
 		poke(s.changed)
-	case !errors.Is(err, os.ErrNotExist):
+	} else if !errors.Is(err, os.ErrNotExist) {
 		cfg.Logger.Warn("the last assignments cannot be read, waiting for a manager", "err", err)
 	}
 	return s
+}
+
+func (s *Session) warnOfJournal(err error) {
+	if err != nil {
+		s.cfg.Logger.Warn("cannot write the journal of the assignments", "err", err)
+	}
 }
 
 // Reading is a consistent snapshot of a session.
@@ -208,10 +224,16 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 	keep := func() time.Duration {
 		s.saving.Lock()
 		defer s.saving.Unlock()
+		s.journaling.Lock()
+		set, added := s.Read().Set, s.journal.added
+		s.journaling.Unlock()
 		began := time.Now()
-		err := s.encoder.save(s.cfg.Path, s.cfg.Key, s.Read().Set)
+		err := s.encoder.save(s.cfg.Path, s.cfg.Key, set)
 		took := time.Since(began)
 		if err == nil {
+			s.journaling.Lock()
+			s.warnOfJournal(s.journal.forget(added))
+			s.journaling.Unlock()
 			err = s.fsync(s.cfg.Path)
 		}
 		if err != nil {
@@ -232,9 +254,9 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 }
 
 // The whole set is saved at each change. Then a pause follows, to limit the load of a large set that changes all the
-// time. The pause is saveShare times the duration of the save, and at most mostUnsaved. If the daemon is killed during
-// the pause, it starts from an older set and applies that until a manager answers. So the pause must be short for small
-// sets, and the duration does not include the fsync, which may be slow.
+// time. The pause is saveShare times the duration of the save, and at most mostUnsaved. After a power failure
+// during the pause, the node starts from an older set and applies that until a manager answers. So the pause must be
+// short for small sets, and the duration does not include the fsync, which may be slow.
 const (
 	saveShare   = 20
 	mostUnsaved = 2 * time.Second

@@ -183,38 +183,33 @@ func (s *Session) due(acknowledged *uint64) []*pb.AgentMessage {
 func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Question)) error {
 	var f Fold
 	asked := false // a complete set has been requested since the last gap
+	taken := false // the node has the set of f
 	for {
 		m, err := st.Recv()
 		if err != nil {
 			return err
 		}
-		switch m := m.GetMessage().(type) {
-		case *pb.ManagerMessage_Complete:
-			set, err := wire.AssignmentSetFromProto(m.Complete)
+		switch is := m.GetMessage().(type) {
+		case *pb.ManagerMessage_Complete, *pb.ManagerMessage_Delta:
+			fits, err := f.take(m)
 			if err != nil {
 				return fmt.Errorf("assignments: %w", err)
 			}
-			f.Complete(set)
-			asked = false
-		case *pb.ManagerMessage_Delta:
-			d, err := wire.DeltaFromProto(m.Delta)
-			if err != nil {
-				return fmt.Errorf("assignments: %w", err)
-			}
-			if !f.Delta(d) {
+			if !fits {
 				if !asked {
 					asked = true
 					s.askForAll()
 				}
 				continue
 			}
+			asked = asked && m.GetComplete() == nil
 		case *pb.ManagerMessage_StatusesCommitted:
 			s.mu.Lock()
-			s.outbox.Committed(m.StatusesCommitted.GetCount())
+			s.outbox.Committed(is.StatusesCommitted.GetCount())
 			s.mu.Unlock()
 			continue
 		case *pb.ManagerMessage_Question:
-			ask(m.Question)
+			ask(is.Question)
 			continue
 		default:
 			continue // from a newer version
@@ -223,7 +218,10 @@ func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Quest
 		if now := s.Read(); now.Have && Former(set, now.Set) {
 			return errFormer
 		}
-		if s.accept(set) {
+		if !taken && m.GetDelta() != nil {
+			m = nil // it starts from a set of a manager that lagged behind
+		}
+		if taken = s.accept(set, m); taken {
 			poke(save)
 		}
 	}
@@ -236,19 +234,27 @@ func (s *Session) askForAll() {
 	poke(s.send)
 }
 
-// accept is publish, but saves a set first if it encrypts existing networks or changes the policy of a task here.
-// Otherwise, after a crash, the next daemon would undo that until a manager answers.
-func (s *Session) accept(set swarmnet.AssignmentSet) bool {
+// accept replaces the current set, unless the new one is older: a manager that lags behind must not take this node
+// back. It reports whether it did. m is for the journal. If the set encrypts existing networks or changes the policy of
+// a task here, it is saved first. Otherwise, after a power failure, the node would undo that until a manager answers.
+func (s *Session) accept(set swarmnet.AssignmentSet, m *pb.ManagerMessage) bool {
 	now := s.Read()
+	if now.Have && Older(set, now.Set) {
+		return false
+	}
 	encrypts := set.Cluster.Encryption.All && !now.Set.Cluster.Encryption.All
-	if (encrypts || changesPolicy(now.Set, set)) && s.cfg.Path != "" && !Older(set, now.Set) {
+	if (encrypts || changesPolicy(now.Set, set)) && s.cfg.Path != "" {
 		s.saving.Lock()
 		defer s.saving.Unlock()
 		if err := errors.Join(s.encoder.save(s.cfg.Path, s.cfg.Key, set), s.fsync(s.cfg.Path)); err != nil {
 			s.cfg.Logger.Warn("cannot save the assignments", "err", errors.Join(err, os.RemoveAll(s.cfg.Path)))
 		}
 	}
-	return s.publish(set)
+	s.journaling.Lock()
+	defer s.journaling.Unlock()
+	s.warnOfJournal(s.journal.add(set, m))
+	s.publish(set)
+	return true
 }
 
 // changesPolicy reports whether a task that is in both sets has another policy in the second.
@@ -262,24 +268,17 @@ func changesPolicy(was, is swarmnet.AssignmentSet) bool {
 	return false
 }
 
-// publish replaces the current set, unless the new one is older. It reports whether it did. A manager that lags behind
-// must not take this node back.
-func (s *Session) publish(set swarmnet.AssignmentSet) bool {
+// publish replaces the current set.
+func (s *Session) publish(set swarmnet.AssignmentSet) {
 	s.mu.Lock()
-	older := s.have && Older(set, s.set)
 	if s.set.Cluster.ID != set.Cluster.ID || s.set.Cluster.Epoch != set.Cluster.Epoch {
 		s.applied = 0 // its revisions were of another cluster or epoch
 	}
-	if !older {
-		s.forgetFormer(set.Cluster.Managers)
-		s.set, s.have, s.live = set, true, true
-		close(s.newer)
-		s.newer = make(chan struct{})
-		s.outbox.Forget(func(id swarmnet.TaskID) bool { _, ok := set.Tasks[id]; return !ok })
-	}
+	s.forgetFormer(set.Cluster.Managers)
+	s.set, s.have, s.live = set, true, true
+	close(s.newer)
+	s.newer = make(chan struct{})
+	s.outbox.Forget(func(id swarmnet.TaskID) bool { _, ok := set.Tasks[id]; return !ok })
 	s.mu.Unlock()
-	if !older {
-		poke(s.changed)
-	}
-	return !older
+	poke(s.changed)
 }

@@ -115,6 +115,12 @@ func agentBugs() []Bug {
 		Test: Test{"agent/session", "TestOutboxLosesNothing|TestSessionRepeats"},
 		Why:  "What a broken stream swallowed is not sent again.",
 	}, {
+		Name: "session-journal-foreign-delta", File: "agent/session/stream.go",
+		Old:  "if !taken && m.GetDelta() != nil {",
+		New:  "if !taken && false {",
+		Test: Test{"agent/session", "TestNextDaemonStartsFromTheLastSet"},
+		Why:  "After a session with a manager that lagged behind, a killed daemon undoes what it had applied.",
+	}, {
 		Name: "session-trust-damaged-file", File: "agent/session/store.go",
 		Old:  "	if sha256.Sum256(body) != [sha256.Size]byte(b[:sha256.Size]) {",
 		New:  "	if false {",
