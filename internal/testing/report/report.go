@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -92,10 +93,24 @@ func (r *report) testEnded(e event, output string) {
 		if !strings.Contains(output, "--- FAIL") { // its process was killed
 			fmt.Fprintf(r.out, "--- NOT ENDED: %s\n", e.Test)
 		}
-		fmt.Fprint(r.out, output)
+		fmt.Fprint(r.out, output, lastWords(output))
 	case "skip":
 		r.skip(e.Test, output)
 	}
+}
+
+// message matches the first line of a message that a file of tests has logged.
+var message = regexp.MustCompile(`(?m)^ +\w+_test\.go:\d+: .*\n`)
+
+// lastWords returns the last messages of a test with long output. A lab's logs follow the cause of a failure, and a
+// reader may get only the end.
+func lastWords(output string) string {
+	const longLines, most = 30, 8
+	if strings.Count(output, "\n") < longLines {
+		return ""
+	}
+	all := message.FindAllString(output, -1)
+	return strings.Join(all[max(0, len(all)-most):], "")
 }
 
 func (r *report) packageEnded(e event, output []string) {

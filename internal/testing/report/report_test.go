@@ -10,10 +10,11 @@ import (
 
 const sample = `package sample
 
-import ("syscall"; "testing")
+import ("strings"; "syscall"; "testing")
 
 func TestPasses(t *testing.T)   { t.Log("chatter") }
 func TestFails(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Error("the cause") }) }
+func TestBuried(t *testing.T)   { t.Error("the cause"); print(strings.Repeat("a log\n", 40)) }
 func TestLong(t *testing.T)     { t.Skip("long: -short leaves it out") }
 func TestUnlisted(t *testing.T) { t.Skip("no frobnicator") }
 func TestPanics(t *testing.T)   { go panic("the trace"); select {} }
@@ -38,6 +39,7 @@ func TestReport(t *testing.T) {
 	}{
 		{run: "Passes|Long", strict: true, want: "1 passed, 0 failed, 1 skipped"},
 		{run: "Passes|Fails", want: "the cause", err: "failed"},
+		{run: "Buried", want: "the cause\nFAIL\n", err: "failed"},
 		{run: "Passes|Panics", want: "the trace", err: "failed"},
 		{run: "Passes|Vanishes", want: "NOT ENDED: TestVanishes", err: "failed"},
 		{run: "Unlisted", want: "no frobnicator"},
