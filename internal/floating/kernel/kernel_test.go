@@ -41,21 +41,12 @@ func threeNodes(t *testing.T) (a, b, c node) {
 	kerneltest.Switch(t, 1500, ends...)
 	for i := range nodes {
 		n := &nodes[i]
-		until(t, "a link", func() bool {
+		testwait.Until(t, "a link", func() bool {
 			n.link, _ = n.view().LinkFor(swarmnet.FloatingSpec{IPs: ips})
 			return n.link.Index != 0
 		})
 	}
 	return nodes[0], nodes[1], nodes[2]
-}
-
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for began := time.Now(); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(began) > testwait.Limit {
-			t.Fatalf("no %s", what)
-		}
-	}
 }
 
 func (n node) view() View {
@@ -88,7 +79,7 @@ func (n node) apply(w floating.Want) (changes string) {
 // hears waits until the hosts that answer for both addresses are some nodes.
 func (n node) hears(want ...node) {
 	n.t.Helper()
-	until(n.t, "answer from the right hosts", func() bool {
+	testwait.Until(n.t, "answer from the right hosts", func() bool {
 		macs, err := n.Who(n.t.Context(), n.view(), n.link, ips)
 		lacks := func(o node) bool { return !slices.Contains(macs[ips[0]], o.link.MAC) }
 		return err == nil && len(macs[ips[0]]) == len(want) && len(macs[ips[1]]) == len(want) &&
@@ -161,7 +152,7 @@ func TestKernelFramesAndDismissal(t *testing.T) {
 				want.Kind = floating.Answer
 			}
 			from.Send(a.link, []floating.Frame{f})
-			until(t, "frame", func() bool { return len(to.Frames) > 0 && <-to.Frames == want })
+			testwait.Until(t, "frame", func() bool { return len(to.Frames) > 0 && <-to.Frames == want })
 		}
 	}
 	c.hears(a)
