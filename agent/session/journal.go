@@ -93,8 +93,11 @@ func (j *journal) write() (err error) {
 
 // replay advances f by the records in the file. It skips those that the saved set has passed, and ends at one that a
 // crash has cut short or that has another key. The file stays until the next record, which must be a complete set.
-func (j *journal) replay(f *Fold) {
-	b, _ := os.ReadFile(j.path) // usually there is none
+func (j *journal) replay(f *Fold) error {
+	b, err := os.ReadFile(j.path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
 	for len(b) >= 4 && uint64(binary.BigEndian.Uint32(b)) <= uint64(len(b)-4) {
 		end := 4 + int(binary.BigEndian.Uint32(b))
 		body, err := j.key.Open(b[4:end])
@@ -108,4 +111,5 @@ func (j *journal) replay(f *Fold) {
 			*f = next
 		}
 	}
+	return nil
 }

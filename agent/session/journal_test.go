@@ -20,7 +20,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// script is a stream whose messages come from a function.
+// script is a fake stream. Each call of Recv returns the result of next.
 type script struct {
 	client
 	next func() (*pb.ManagerMessage, error)
@@ -120,8 +120,25 @@ func TestChangeDuringASaveStaysInTheJournal(t *testing.T) {
 	}
 	var f Fold
 	f.Complete(history(2))
-	if j.replay(&f); f.set.Revision != 3 || len(j.records) != 1 {
-		t.Errorf("revision %d from %d records, want 3 from one", f.set.Revision, len(j.records))
+	if err := j.replay(&f); err != nil || f.set.Revision != 3 || len(j.records) != 1 {
+		t.Errorf("revision %d from %d records, want 3 from one: %v", f.set.Revision, len(j.records), err)
+	}
+}
+
+func TestCompleteSetReplacesManyDeltas(t *testing.T) {
+	j := journal{path: journaled(t).Journal}
+	err := j.add(history(1), nil)
+	j.deltas = mostDeltas
+	var f Fold
+	err = errors.Join(err, j.add(history(2), delta(1, 2)), j.add(history(3), delta(2, 3)), j.replay(&f))
+	if err != nil || f.set.Revision != 3 || len(j.records) != 1 {
+		t.Errorf("revision %d from %d records, want 3 from one: %v", f.set.Revision, len(j.records), err)
+	}
+}
+
+func TestUnreadableJournalIsAnError(t *testing.T) {
+	if j := (journal{path: t.TempDir()}); j.replay(&Fold{}) == nil {
+		t.Error("a directory passes for an empty journal")
 	}
 }
 

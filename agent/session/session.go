@@ -105,20 +105,20 @@ func New(cfg Config) *Session {
 	set, err := Load(cfg.Path, cfg.Key)
 	if err == nil {
 		f.Complete(set)
-	}
-	s.journal = journal{path: cfg.Journal, key: cfg.Key}
-	s.journal.replay(&f)
-	if s.set, s.have = f.Set(); s.have {
-		poke(s.changed)
 	} else if !errors.Is(err, os.ErrNotExist) {
 		cfg.Logger.Warn("the last assignments cannot be read, waiting for a manager", "err", err)
+	}
+	s.journal = journal{path: cfg.Journal, key: cfg.Key}
+	s.warnOfJournal(s.journal.replay(&f))
+	if s.set, s.have = f.Set(); s.have {
+		poke(s.changed)
 	}
 	return s
 }
 
 func (s *Session) warnOfJournal(err error) {
 	if err != nil {
-		s.cfg.Logger.Warn("cannot write the journal of the assignments", "err", err)
+		s.cfg.Logger.Warn("cannot use the journal of the assignments: a crash may undo the last changes", "err", err)
 	}
 }
 

@@ -119,7 +119,7 @@ func agentBugs() []Bug {
 		Old:  "if !taken && m.GetDelta() != nil {",
 		New:  "if !taken && false {",
 		Test: Test{"agent/session", "TestNextDaemonStartsFromTheLastSet"},
-		Why:  "After a session with a manager that lagged behind, a killed daemon undoes what it had applied.",
+		Why:  "The journal gets a delta without its base. After a crash, the daemon removes new backends.",
 	}, {
 		Name: "session-trust-damaged-file", File: "agent/session/store.go",
 		Old:  "	if sha256.Sum256(body) != [sha256.Size]byte(b[:sha256.Size]) {",
