@@ -46,6 +46,14 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		f, err = s.answerFloating(ctx, q.GetFloating())
 		a.What = &pb.Answer_Floating{Floating: f}
 	}
+	if q.GetFlows() != nil && s.cfg.Flows != nil {
+		f, ferr := s.cfg.Flows(ctx, q.GetFlows())
+		a.What, err = &pb.Answer_Flows{Flows: f}, ferr
+	}
+	if q.GetCapture() != nil && s.cfg.Capture != nil {
+		c, cerr := s.cfg.Capture(ctx, q.GetCapture())
+		a.What, err = &pb.Answer_Capture{Capture: c}, cerr
+	}
 	if err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}

@@ -42,6 +42,9 @@ type Config struct {
 	// Trace and Drift answer the questions of these names. They may be nil, too.
 	Trace func(context.Context, *pb.TraceRequest) (*pb.TraceResult, error)
 	Drift func(context.Context, *pb.DriftQuestion) *pb.NodeDrift
+	// So may Flows and Capture. Their context ends with the stream on which the question has arrived.
+	Flows   func(context.Context, *pb.FlowsQuestion) (*pb.FlowsAnswer, error)
+	Capture func(context.Context, *pb.CaptureQuestion) (*pb.CaptureAnswer, error)
 	// Logs passes the output of a task to sink. If it is nil, managers cannot request that.
 	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
 	// Probe sends packets to the ports of another node. If it is nil, that node cannot request this.

@@ -21,6 +21,70 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ExamineRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reference to the only service or node to examine. Empty: the whole cluster.
+	Object string `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
+	// "service" or "node": the kind of that object. Empty: either.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Answer at once, from the current state and the last probes. Old probes are repeated for later calls. The findings
+	// then quote no output of tasks. This is for callers that poll.
+	Cached        bool `protobuf:"varint,3,opt,name=cached,proto3" json:"cached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExamineRequest) Reset() {
+	*x = ExamineRequest{}
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExamineRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExamineRequest) ProtoMessage() {}
+
+func (x *ExamineRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExamineRequest.ProtoReflect.Descriptor instead.
+func (*ExamineRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ExamineRequest) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *ExamineRequest) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ExamineRequest) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
+}
+
 type TraceTaskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reference to a task, or to a sandbox on a network of the cluster.
@@ -33,7 +97,7 @@ type TraceTaskRequest struct {
 
 func (x *TraceTaskRequest) Reset() {
 	*x = TraceTaskRequest{}
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +109,7 @@ func (x *TraceTaskRequest) String() string {
 func (*TraceTaskRequest) ProtoMessage() {}
 
 func (x *TraceTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +122,7 @@ func (x *TraceTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceTaskRequest.ProtoReflect.Descriptor instead.
 func (*TraceTaskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{0}
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *TraceTaskRequest) GetTask() string {
@@ -86,7 +150,7 @@ type TraceResult struct {
 
 func (x *TraceResult) Reset() {
 	*x = TraceResult{}
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -98,7 +162,7 @@ func (x *TraceResult) String() string {
 func (*TraceResult) ProtoMessage() {}
 
 func (x *TraceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -111,7 +175,7 @@ func (x *TraceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResult.ProtoReflect.Descriptor instead.
 func (*TraceResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *TraceResult) GetSteps() []*TraceStep {
@@ -129,7 +193,7 @@ type WatchDriftRequest struct {
 
 func (x *WatchDriftRequest) Reset() {
 	*x = WatchDriftRequest{}
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -141,7 +205,7 @@ func (x *WatchDriftRequest) String() string {
 func (*WatchDriftRequest) ProtoMessage() {}
 
 func (x *WatchDriftRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -154,7 +218,7 @@ func (x *WatchDriftRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchDriftRequest.ProtoReflect.Descriptor instead.
 func (*WatchDriftRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{3}
 }
 
 // NodeDrift describes the changes by other programs that a node has repaired in its kernel state.
@@ -174,7 +238,7 @@ type NodeDrift struct {
 
 func (x *NodeDrift) Reset() {
 	*x = NodeDrift{}
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +250,7 @@ func (x *NodeDrift) String() string {
 func (*NodeDrift) ProtoMessage() {}
 
 func (x *NodeDrift) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +263,7 @@ func (x *NodeDrift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrift.ProtoReflect.Descriptor instead.
 func (*NodeDrift) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *NodeDrift) GetNode() string {
@@ -234,7 +298,11 @@ var File_swarmnet_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"\x1bswarmnet/v1/diagnosis.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x17swarmnet/v1/local.proto\"6\n" +
+	"\x1bswarmnet/v1/diagnosis.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\"T\n" +
+	"\x0eExamineRequest\x12\x16\n" +
+	"\x06object\x18\x01 \x01(\tR\x06object\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06cached\x18\x03 \x01(\bR\x06cached\"6\n" +
 	"\x10TraceTaskRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\";\n" +
@@ -245,11 +313,16 @@ const file_swarmnet_v1_diagnosis_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\brepaired\x18\x02 \x01(\x04R\brepaired\x12*\n" +
 	"\x06events\x18\x03 \x03(\v2\x12.swarmnet.v1.EventR\x06events\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error2\xaf\x01\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error2\xf2\x03\n" +
 	"\tDiagnosis\x12O\n" +
 	"\tTraceTask\x12\x1d.swarmnet.v1.TraceTaskRequest\x1a\x18.swarmnet.v1.TraceResult\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12Q\n" +
 	"\n" +
-	"WatchDrift\x12\x1e.swarmnet.v1.WatchDriftRequest\x1a\x16.swarmnet.v1.NodeDrift\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"WatchDrift\x12\x1e.swarmnet.v1.WatchDriftRequest\x1a\x16.swarmnet.v1.NodeDrift\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12N\n" +
+	"\aExamine\x12\x1b.swarmnet.v1.ExamineRequest\x1a\x1b.swarmnet.v1.DoctorResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12N\n" +
+	"\tListFlows\x12\x1d.swarmnet.v1.ListFlowsRequest\x1a\x17.swarmnet.v1.FlowReport\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Q\n" +
+	"\n" +
+	"WatchFlows\x12\x1d.swarmnet.v1.ListFlowsRequest\x1a\x17.swarmnet.v1.FlowReport\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12N\n" +
+	"\aCapture\x12\x1b.swarmnet.v1.CaptureRequest\x1a\x19.swarmnet.v1.CaptureChunk\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_diagnosis_proto_rawDescOnce sync.Once
@@ -263,27 +336,41 @@ func file_swarmnet_v1_diagnosis_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_diagnosis_proto_rawDescData
 }
 
-var file_swarmnet_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_swarmnet_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_swarmnet_v1_diagnosis_proto_goTypes = []any{
-	(*TraceTaskRequest)(nil),  // 0: swarmnet.v1.TraceTaskRequest
-	(*TraceResult)(nil),       // 1: swarmnet.v1.TraceResult
-	(*WatchDriftRequest)(nil), // 2: swarmnet.v1.WatchDriftRequest
-	(*NodeDrift)(nil),         // 3: swarmnet.v1.NodeDrift
-	(*TraceStep)(nil),         // 4: swarmnet.v1.TraceStep
-	(*Event)(nil),             // 5: swarmnet.v1.Event
+	(*ExamineRequest)(nil),    // 0: swarmnet.v1.ExamineRequest
+	(*TraceTaskRequest)(nil),  // 1: swarmnet.v1.TraceTaskRequest
+	(*TraceResult)(nil),       // 2: swarmnet.v1.TraceResult
+	(*WatchDriftRequest)(nil), // 3: swarmnet.v1.WatchDriftRequest
+	(*NodeDrift)(nil),         // 4: swarmnet.v1.NodeDrift
+	(*TraceStep)(nil),         // 5: swarmnet.v1.TraceStep
+	(*Event)(nil),             // 6: swarmnet.v1.Event
+	(*ListFlowsRequest)(nil),  // 7: swarmnet.v1.ListFlowsRequest
+	(*CaptureRequest)(nil),    // 8: swarmnet.v1.CaptureRequest
+	(*DoctorResponse)(nil),    // 9: swarmnet.v1.DoctorResponse
+	(*FlowReport)(nil),        // 10: swarmnet.v1.FlowReport
+	(*CaptureChunk)(nil),      // 11: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_diagnosis_proto_depIdxs = []int32{
-	4, // 0: swarmnet.v1.TraceResult.steps:type_name -> swarmnet.v1.TraceStep
-	5, // 1: swarmnet.v1.NodeDrift.events:type_name -> swarmnet.v1.Event
-	0, // 2: swarmnet.v1.Diagnosis.TraceTask:input_type -> swarmnet.v1.TraceTaskRequest
-	2, // 3: swarmnet.v1.Diagnosis.WatchDrift:input_type -> swarmnet.v1.WatchDriftRequest
-	1, // 4: swarmnet.v1.Diagnosis.TraceTask:output_type -> swarmnet.v1.TraceResult
-	3, // 5: swarmnet.v1.Diagnosis.WatchDrift:output_type -> swarmnet.v1.NodeDrift
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5,  // 0: swarmnet.v1.TraceResult.steps:type_name -> swarmnet.v1.TraceStep
+	6,  // 1: swarmnet.v1.NodeDrift.events:type_name -> swarmnet.v1.Event
+	1,  // 2: swarmnet.v1.Diagnosis.TraceTask:input_type -> swarmnet.v1.TraceTaskRequest
+	3,  // 3: swarmnet.v1.Diagnosis.WatchDrift:input_type -> swarmnet.v1.WatchDriftRequest
+	0,  // 4: swarmnet.v1.Diagnosis.Examine:input_type -> swarmnet.v1.ExamineRequest
+	7,  // 5: swarmnet.v1.Diagnosis.ListFlows:input_type -> swarmnet.v1.ListFlowsRequest
+	7,  // 6: swarmnet.v1.Diagnosis.WatchFlows:input_type -> swarmnet.v1.ListFlowsRequest
+	8,  // 7: swarmnet.v1.Diagnosis.Capture:input_type -> swarmnet.v1.CaptureRequest
+	2,  // 8: swarmnet.v1.Diagnosis.TraceTask:output_type -> swarmnet.v1.TraceResult
+	4,  // 9: swarmnet.v1.Diagnosis.WatchDrift:output_type -> swarmnet.v1.NodeDrift
+	9,  // 10: swarmnet.v1.Diagnosis.Examine:output_type -> swarmnet.v1.DoctorResponse
+	10, // 11: swarmnet.v1.Diagnosis.ListFlows:output_type -> swarmnet.v1.FlowReport
+	10, // 12: swarmnet.v1.Diagnosis.WatchFlows:output_type -> swarmnet.v1.FlowReport
+	11, // 13: swarmnet.v1.Diagnosis.Capture:output_type -> swarmnet.v1.CaptureChunk
+	8,  // [8:14] is the sub-list for method output_type
+	2,  // [2:8] is the sub-list for method input_type
+	2,  // [2:2] is the sub-list for extension type_name
+	2,  // [2:2] is the sub-list for extension extendee
+	0,  // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_diagnosis_proto_init() }
@@ -292,7 +379,9 @@ func file_swarmnet_v1_diagnosis_proto_init() {
 		return
 	}
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_capture_proto_init()
 	file_swarmnet_v1_control_proto_init()
+	file_swarmnet_v1_flows_proto_init()
 	file_swarmnet_v1_local_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -300,7 +389,7 @@ func file_swarmnet_v1_diagnosis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_diagnosis_proto_rawDesc), len(file_swarmnet_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

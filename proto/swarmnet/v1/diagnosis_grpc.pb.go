@@ -21,6 +21,10 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Diagnosis_TraceTask_FullMethodName  = "/swarmnet.v1.Diagnosis/TraceTask"
 	Diagnosis_WatchDrift_FullMethodName = "/swarmnet.v1.Diagnosis/WatchDrift"
+	Diagnosis_Examine_FullMethodName    = "/swarmnet.v1.Diagnosis/Examine"
+	Diagnosis_ListFlows_FullMethodName  = "/swarmnet.v1.Diagnosis/ListFlows"
+	Diagnosis_WatchFlows_FullMethodName = "/swarmnet.v1.Diagnosis/WatchFlows"
+	Diagnosis_Capture_FullMethodName    = "/swarmnet.v1.Diagnosis/Capture"
 )
 
 // DiagnosisClient is the client API for Diagnosis service.
@@ -34,6 +38,15 @@ type DiagnosisClient interface {
 	TraceTask(ctx context.Context, in *TraceTaskRequest, opts ...grpc.CallOption) (*TraceResult, error)
 	// WatchDrift streams the drift of each connected node: once at first, and again when it changes.
 	WatchDrift(ctx context.Context, in *WatchDriftRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[NodeDrift], error)
+	// Examine returns the faults of the cluster with their cures, as `swarmnet doctor` prints them. The nodes probe
+	// their hosts, their tasks and each other. It also answers without a quorum.
+	Examine(ctx context.Context, in *ExamineRequest, opts ...grpc.CallOption) (*DoctorResponse, error)
+	// ListFlows returns the connections of the last hour, from all nodes.
+	ListFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (*FlowReport, error)
+	// WatchFlows streams new connections.
+	WatchFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FlowReport], error)
+	// Capture streams the packets of a service, a task or a sandbox. The call is in the audit log.
+	Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CaptureChunk], error)
 }
 
 type diagnosisClient struct {
@@ -73,6 +86,64 @@ func (c *diagnosisClient) WatchDrift(ctx context.Context, in *WatchDriftRequest,
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Diagnosis_WatchDriftClient = grpc.ServerStreamingClient[NodeDrift]
 
+func (c *diagnosisClient) Examine(ctx context.Context, in *ExamineRequest, opts ...grpc.CallOption) (*DoctorResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DoctorResponse)
+	err := c.cc.Invoke(ctx, Diagnosis_Examine_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisClient) ListFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (*FlowReport, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FlowReport)
+	err := c.cc.Invoke(ctx, Diagnosis_ListFlows_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisClient) WatchFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FlowReport], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Diagnosis_ServiceDesc.Streams[1], Diagnosis_WatchFlows_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ListFlowsRequest, FlowReport]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Diagnosis_WatchFlowsClient = grpc.ServerStreamingClient[FlowReport]
+
+func (c *diagnosisClient) Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CaptureChunk], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Diagnosis_ServiceDesc.Streams[2], Diagnosis_Capture_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[CaptureRequest, CaptureChunk]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Diagnosis_CaptureClient = grpc.ServerStreamingClient[CaptureChunk]
+
 // DiagnosisServer is the server API for Diagnosis service.
 // All implementations must embed UnimplementedDiagnosisServer
 // for forward compatibility.
@@ -84,6 +155,15 @@ type DiagnosisServer interface {
 	TraceTask(context.Context, *TraceTaskRequest) (*TraceResult, error)
 	// WatchDrift streams the drift of each connected node: once at first, and again when it changes.
 	WatchDrift(*WatchDriftRequest, grpc.ServerStreamingServer[NodeDrift]) error
+	// Examine returns the faults of the cluster with their cures, as `swarmnet doctor` prints them. The nodes probe
+	// their hosts, their tasks and each other. It also answers without a quorum.
+	Examine(context.Context, *ExamineRequest) (*DoctorResponse, error)
+	// ListFlows returns the connections of the last hour, from all nodes.
+	ListFlows(context.Context, *ListFlowsRequest) (*FlowReport, error)
+	// WatchFlows streams new connections.
+	WatchFlows(*ListFlowsRequest, grpc.ServerStreamingServer[FlowReport]) error
+	// Capture streams the packets of a service, a task or a sandbox. The call is in the audit log.
+	Capture(*CaptureRequest, grpc.ServerStreamingServer[CaptureChunk]) error
 	mustEmbedUnimplementedDiagnosisServer()
 }
 
@@ -99,6 +179,18 @@ func (UnimplementedDiagnosisServer) TraceTask(context.Context, *TraceTaskRequest
 }
 func (UnimplementedDiagnosisServer) WatchDrift(*WatchDriftRequest, grpc.ServerStreamingServer[NodeDrift]) error {
 	return status.Error(codes.Unimplemented, "method WatchDrift not implemented")
+}
+func (UnimplementedDiagnosisServer) Examine(context.Context, *ExamineRequest) (*DoctorResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Examine not implemented")
+}
+func (UnimplementedDiagnosisServer) ListFlows(context.Context, *ListFlowsRequest) (*FlowReport, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListFlows not implemented")
+}
+func (UnimplementedDiagnosisServer) WatchFlows(*ListFlowsRequest, grpc.ServerStreamingServer[FlowReport]) error {
+	return status.Error(codes.Unimplemented, "method WatchFlows not implemented")
+}
+func (UnimplementedDiagnosisServer) Capture(*CaptureRequest, grpc.ServerStreamingServer[CaptureChunk]) error {
+	return status.Error(codes.Unimplemented, "method Capture not implemented")
 }
 func (UnimplementedDiagnosisServer) mustEmbedUnimplementedDiagnosisServer() {}
 func (UnimplementedDiagnosisServer) testEmbeddedByValue()                   {}
@@ -150,6 +242,64 @@ func _Diagnosis_WatchDrift_Handler(srv interface{}, stream grpc.ServerStream) er
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Diagnosis_WatchDriftServer = grpc.ServerStreamingServer[NodeDrift]
 
+func _Diagnosis_Examine_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ExamineRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServer).Examine(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Diagnosis_Examine_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServer).Examine(ctx, req.(*ExamineRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Diagnosis_ListFlows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListFlowsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServer).ListFlows(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Diagnosis_ListFlows_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServer).ListFlows(ctx, req.(*ListFlowsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Diagnosis_WatchFlows_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ListFlowsRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(DiagnosisServer).WatchFlows(m, &grpc.GenericServerStream[ListFlowsRequest, FlowReport]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Diagnosis_WatchFlowsServer = grpc.ServerStreamingServer[FlowReport]
+
+func _Diagnosis_Capture_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(CaptureRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(DiagnosisServer).Capture(m, &grpc.GenericServerStream[CaptureRequest, CaptureChunk]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Diagnosis_CaptureServer = grpc.ServerStreamingServer[CaptureChunk]
+
 // Diagnosis_ServiceDesc is the grpc.ServiceDesc for Diagnosis service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -161,11 +311,29 @@ var Diagnosis_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "TraceTask",
 			Handler:    _Diagnosis_TraceTask_Handler,
 		},
+		{
+			MethodName: "Examine",
+			Handler:    _Diagnosis_Examine_Handler,
+		},
+		{
+			MethodName: "ListFlows",
+			Handler:    _Diagnosis_ListFlows_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "WatchDrift",
 			Handler:       _Diagnosis_WatchDrift_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "WatchFlows",
+			Handler:       _Diagnosis_WatchFlows_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Capture",
+			Handler:       _Diagnosis_Capture_Handler,
 			ServerStreams: true,
 		},
 	},

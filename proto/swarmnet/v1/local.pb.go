@@ -150,7 +150,14 @@ type Finding struct {
 	// Observation, for users.
 	Found string `protobuf:"bytes,3,opt,name=found,proto3" json:"found,omitempty"`
 	// Remedy. Empty: none is needed.
-	Cure          string `protobuf:"bytes,4,opt,name=cure,proto3" json:"cure,omitempty"`
+	Cure string `protobuf:"bytes,4,opt,name=cure,proto3" json:"cure,omitempty"`
+	// Kind of the object: "cluster", "node", "service", "network" or "address". Only Diagnosis.Examine sets this field
+	// and the following ones.
+	Kind string `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Id of the object.
+	Id string `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`
+	// Name of the object.
+	Name          string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -209,6 +216,27 @@ func (x *Finding) GetFound() string {
 func (x *Finding) GetCure() string {
 	if x != nil {
 		return x.Cure
+	}
+	return ""
+}
+
+func (x *Finding) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Finding) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Finding) GetName() string {
+	if x != nil {
+		return x.Name
 	}
 	return ""
 }
@@ -3101,12 +3129,15 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\vDiffRequest\"\x0f\n" +
 	"\rDoctorRequest\"B\n" +
 	"\x0eDoctorResponse\x120\n" +
-	"\bfindings\x18\x01 \x03(\v2\x14.swarmnet.v1.FindingR\bfindings\"c\n" +
+	"\bfindings\x18\x01 \x03(\v2\x14.swarmnet.v1.FindingR\bfindings\"\x9b\x01\n" +
 	"\aFinding\x12\x14\n" +
 	"\x05check\x18\x01 \x01(\tR\x05check\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x14\n" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x12\n" +
-	"\x04cure\x18\x04 \x01(\tR\x04cure\"2\n" +
+	"\x04cure\x18\x04 \x01(\tR\x04cure\x12\x12\n" +
+	"\x04kind\x18\x05 \x01(\tR\x04kind\x12\x0e\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\a \x01(\tR\x04name\"2\n" +
 	"\fTraceRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\"a\n" +
