@@ -75,10 +75,13 @@ func (t *Table) showBatch(c *chain, b *Batch) {
 	}
 }
 
-// show updates the view, the alarms and the rows of floating addresses for one change.
+// show updates the view, or the rows of another kind, for one change.
 func (t *Table) show(owner swarmnet.NodeID, ch Change) {
 	if ch.Key.Kind == alarmKind {
 		t.noteAlarm(owner, ch)
+	}
+	if ch.Key == complaintKey {
+		t.noteComplaint(owner, ch)
 	}
 	if ch.Key.Kind == floatingKind {
 		t.noteFloating(owner, ch)

@@ -12,10 +12,11 @@ import (
 type Kind uint8
 
 const (
-	EndpointKind Kind = iota + 1 // Name is an endpoint id; the value is an EndpointState
-	PeerKind                     // Name is a node id
-	alarmKind                    // see alarm.go
-	floatingKind                 // see floating.go
+	EndpointKind  Kind = iota + 1 // Name is an endpoint id; the value is an EndpointState
+	PeerKind                      // Name is a node id
+	alarmKind                     // see alarm.go
+	floatingKind                  // see floating.go
+	complaintKind                 // see complaint.go
 )
 
 // RowKey identifies a row of an owner.

@@ -45,6 +45,8 @@ type Table struct {
 	followed followed
 	alarms   map[Way]int
 	floating FloatingRows
+
+	complaints map[swarmnet.NodeID][]byte
 }
 
 // chain is the state of one owner: a whole state and the changes after it.

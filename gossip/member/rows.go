@@ -34,6 +34,21 @@ func (m *Member) Alarms() map[gossip.Way]int {
 	return m.speaker.Alarms()
 }
 
+// SetComplaint publishes or removes a row: see gossip.Table.SetComplaint. It does nothing before Configure.
+func (m *Member) SetComplaint(value []byte) {
+	m.changeRow(func(s *gossip.Speaker) error { return s.SetComplaint(value) }, func() {})
+}
+
+// Complaints returns the complaints by node.
+func (m *Member) Complaints() map[swarmnet.NodeID][]byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.speaker == nil {
+		return nil
+	}
+	return m.speaker.Complaints()
+}
+
 // SetFloating publishes or removes a row: see gossip.Table.SetFloating. It does nothing before Configure.
 func (m *Member) SetFloating(id swarmnet.FloatingID, value []byte) {
 	m.changeRow(func(s *gossip.Speaker) error { return s.SetFloating(id, value) }, func() {})

@@ -36,6 +36,8 @@ const (
 	GossipTable_GOSSIP_TABLE_ALARM GossipTable = 3
 	// The key is the id of a floating address, and the value a GossipFloating.
 	GossipTable_GOSSIP_TABLE_FLOATING GossipTable = 4
+	// The key is "session", and the value a Finding: why the node has no session with a manager.
+	GossipTable_GOSSIP_TABLE_COMPLAINT GossipTable = 5
 )
 
 // Enum value maps for GossipTable.
@@ -46,6 +48,7 @@ var (
 		2: "GOSSIP_TABLE_PEER",
 		3: "GOSSIP_TABLE_ALARM",
 		4: "GOSSIP_TABLE_FLOATING",
+		5: "GOSSIP_TABLE_COMPLAINT",
 	}
 	GossipTable_value = map[string]int32{
 		"GOSSIP_TABLE_UNSPECIFIED": 0,
@@ -53,6 +56,7 @@ var (
 		"GOSSIP_TABLE_PEER":        2,
 		"GOSSIP_TABLE_ALARM":       3,
 		"GOSSIP_TABLE_FLOATING":    4,
+		"GOSSIP_TABLE_COMPLAINT":   5,
 	}
 )
 
@@ -859,13 +863,14 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\x04root\x18\x06 \x01(\x06R\x04root\x12\x18\n" +
 	"\abuckets\x18\a \x03(\x06R\abuckets\x12\x12\n" +
 	"\x04ping\x18\b \x01(\bR\x04ping\x12\x12\n" +
-	"\x04pong\x18\t \x01(\bR\x04pong*\x90\x01\n" +
+	"\x04pong\x18\t \x01(\bR\x04pong*\xac\x01\n" +
 	"\vGossipTable\x12\x1c\n" +
 	"\x18GOSSIP_TABLE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15GOSSIP_TABLE_ENDPOINT\x10\x01\x12\x15\n" +
 	"\x11GOSSIP_TABLE_PEER\x10\x02\x12\x16\n" +
 	"\x12GOSSIP_TABLE_ALARM\x10\x03\x12\x19\n" +
-	"\x15GOSSIP_TABLE_FLOATING\x10\x04*\x9f\x01\n" +
+	"\x15GOSSIP_TABLE_FLOATING\x10\x04\x12\x1a\n" +
+	"\x16GOSSIP_TABLE_COMPLAINT\x10\x05*\x9f\x01\n" +
 	"\x13GossipEndpointState\x12%\n" +
 	"!GOSSIP_ENDPOINT_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18GOSSIP_ENDPOINT_STATE_UP\x10\x01\x12\x1f\n" +

@@ -1,0 +1,31 @@
+package gossip
+
+import (
+	"maps"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// A complaint is a row with which a node tells why it has no session. No manager can ask such a node.
+var complaintKey = RowKey{Kind: complaintKind, Name: "session"}
+
+// SetComplaint sets this node's complaint. An empty value removes it. Flush publishes it.
+func (t *Table) SetComplaint(value []byte) error {
+	if len(value) == 0 {
+		t.Delete(complaintKey)
+		return nil
+	}
+	return t.Put(complaintKey, value)
+}
+
+// Complaints returns the complaints by node.
+func (t *Table) Complaints() map[swarmnet.NodeID][]byte { return maps.Clone(t.complaints) }
+
+func (t *Table) noteComplaint(owner swarmnet.NodeID, ch Change) {
+	if t.complaints == nil {
+		t.complaints = map[swarmnet.NodeID][]byte{}
+	}
+	if t.complaints[owner] = ch.Value; ch.Deleted {
+		delete(t.complaints, owner)
+	}
+}
