@@ -2,6 +2,7 @@
 package hostport
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -54,6 +55,16 @@ func Bound(pid int, proto swarmnet.Protocol, port uint16) bool {
 		}
 	}
 	return false
+}
+
+// Listeners returns the addresses of the sockets that Bound considers, by port. ok is false if the process has ended.
+func Listeners(pid int, proto swarmnet.Protocol) (at []netip.AddrPort, ok bool) {
+	for s := range sockets(strconv.Itoa(pid), proto) {
+		at = append(at, netip.AddrPortFrom(s.addr, s.port))
+	}
+	slices.SortFunc(at, func(a, b netip.AddrPort) int { return cmp.Or(cmp.Compare(a.Port(), b.Port()), a.Compare(b)) })
+	_, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/sockstat", pid))
+	return slices.Compact(at), err == nil
 }
 
 // sockets returns the bound sockets of both families in the network namespace of a process, which is an entry of /proc.
