@@ -113,3 +113,18 @@ func (a FloatingAddress) String() string {
 	}
 	return s
 }
+
+// Problem returns what is wrong with a floating address, or "".
+func (a FloatingAddress) Problem() string {
+	r, held := a.Holder()
+	if !held && len(a.Reports) == 0 {
+		return "no active node meets its constraints and has a link for it"
+	}
+	if !held {
+		r = a.Reports[len(a.Reports)-1]
+	}
+	if r.Problem == "" {
+		return ""
+	}
+	return r.NodeName + ": " + r.Problem
+}

@@ -91,6 +91,8 @@ type NodeDescription struct {
 	// WireGuard is "kernel" or "wireguard-go". It and the key are empty if the node cannot encrypt.
 	WireGuard       string
 	WireGuardPubKey []byte
+	// MAC is that of the device with VTEP. It tells the node from another host that uses its address.
+	MAC MAC `json:",omitzero"`
 }
 
 // VXLANOverhead returns the octets that VXLAN adds to a packet: 50 over IPv4 and 70 over IPv6. These are the outer IP,

@@ -73,6 +73,7 @@ type Agent struct {
 	mtu                     int          // of the underlay, as last read by plan; 0: not read yet
 	pathMTU                 atomic.Int64 // the largest packet that reaches every other node; 0: unknown
 	toldMTU                 atomic.Int64 // the MTU last reported to the managers; 0: none yet
+	hasMAC                  atomic.Bool  // the last description has a MAC
 	routes                  reportedRoutes
 	containerd              containerdWatch
 	toldLevel               uint32 // the feature level at which describeAtLevel last sent a description
@@ -145,7 +146,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
-		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe,
+		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: answerFloating, Journal: cfg.journalFile(),
 	})
@@ -183,6 +184,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		g.Go(func() error { return a.probeDisputed(ctx) })
 		g.Go(func() error { return a.checkReach(ctx, false) })
 		g.Go(func() error { return a.checkReach(ctx, true) })
+	}
+	if a.cfg.WhyNoSession != nil {
+		g.Go(func() error { return a.complain(ctx) })
 	}
 	if a.floater != nil {
 		g.Go(func() error { return a.floater.Run(ctx) })

@@ -65,6 +65,10 @@ type Config struct {
 	OnRemoved func(by string)
 	// Probe sends packets to another node that has asked for that. It may be nil.
 	Probe func(context.Context, *pb.ProbeRequest) (*pb.ProbeAnswer, error)
+	// Checkup observes the node for a manager. It may be nil.
+	Checkup func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error)
+	// WhyNoSession returns the fault of this host that keeps it from the managers, if there is one. It may be nil.
+	WhyNoSession func(context.Context) *pb.Finding
 
 	resync time.Duration // default resyncEvery
 	// Local has the node's own networks and sandboxes, or is nil. They outlive the agent and the node's membership.

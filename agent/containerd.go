@@ -9,6 +9,7 @@ import (
 // containerdWatch is the state of followContainerd.
 type containerdWatch struct {
 	looking atomic.Bool
+	seen    atomic.Bool            // a description had a version
 	told    atomic.Pointer[string] // the version in the last description
 }
 
@@ -42,5 +43,16 @@ func (a *Agent) followContainerd(ctx context.Context, wg *sync.WaitGroup) {
 func (a *Agent) describeContainerd() string {
 	version := a.cfg.Workloads.Containers.Version()
 	a.containerd.told.Store(&version)
+	a.containerd.seen.CompareAndSwap(false, version != "")
 	return version
+}
+
+// NeedsContainerd reports whether the node has tasks with images, or has offered to run them since its start.
+func (a *Agent) NeedsContainerd() bool {
+	for _, t := range a.Assigned().Tasks {
+		if t.Spec.Container != nil && t.Wanted() {
+			return true
+		}
+	}
+	return a.containerd.seen.Load()
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
@@ -19,7 +20,8 @@ func (a *Agent) describeAtLevel(set swarmnet.AssignmentSet) {
 	if stored.Resources == (swarmnet.Resources{}) { // it was stored at a level that leaves them out
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.ConfinementLevel-1)
 	}
-	if least, _ := a.cfg.Balancing.LeastConnections(); least && !stored.LeastForPorts { // the same
+	least, _ := a.cfg.Balancing.LeastConnections()
+	if least && !stored.LeastForPorts || a.hasMAC.Load() && stored.MAC.IsZero() { // the same
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.BalancingLevel-1)
 	}
 	if stored.FeatureLevel < level && a.toldLevel < level {
@@ -46,6 +48,10 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 	}
 	if a.parts.tunnelKeys != nil && wireguard.Implementation() != "" {
 		d.WireGuard, d.WireGuardPubKey = wireguard.Implementation(), a.parts.tunnelKeys.reported()
+	}
+	if view, err := (fkernel.Host{}).Read(); err == nil {
+		d.MAC, _ = view.Uses(a.cfg.LocalVTEP)
+		a.hasMAC.Store(!d.MAC.IsZero())
 	}
 	a.readRoutes()
 	d.Routes = a.routes.tell(time.Now())

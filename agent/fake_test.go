@@ -25,6 +25,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
@@ -171,10 +172,12 @@ func (wide) Search(context.Context, pathNet, pathmtu.Peer, int) (int, error) { r
 
 type fakeResolver struct{ *host }
 
-func (f fakeResolver) Run(ctx context.Context) error       { <-ctx.Done(); return nil }
-func (f fakeResolver) Update(*changes.Step)                {}
-func (f fakeResolver) Files(desired.Task) (string, string) { return "", "" }
-func (f fakeResolver) Stats() dns.Stats                    { return dns.Stats{} }
+func (f fakeResolver) Run(ctx context.Context) error                                    { <-ctx.Done(); return nil }
+func (f fakeResolver) Update(*changes.Step)                                             {}
+func (f fakeResolver) Files(desired.Task) (string, string)                              { return "", "" }
+func (f fakeResolver) Stats() dns.Stats                                                 { return dns.Stats{} }
+func (f fakeResolver) Probe(context.Context, swarmnet.TaskID) (none doctor.NameServers) { return none }
+
 func (f fakeResolver) Refused() map[swarmnet.TaskID]uint64 { return nil }
 func (f fakeResolver) Reconfigure(desired.Task)            {}
 func (f fakeResolver) Detach(id swarmnet.TaskID)           { f.do("", func() { delete(f.attached, id) }) }

@@ -40,7 +40,7 @@ func answerFloating(ctx context.Context, spec swarmnet.FloatingSpec) (*pb.Floati
 	answer := &pb.FloatingAnswer{Interface: link.Name, WhyNot: whyNot}
 	macs := map[netip.Addr][]swarmnet.MAC{}
 	if link.Index != 0 {
-		if macs, err = (fkernel.Host{}).Who(ctx, view, link, spec.IPs); err != nil {
+		if macs, err = (fkernel.Host{}).Who(ctx, view, link, floating.Probe, spec.IPs); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +68,7 @@ func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holde
 	if err != nil || link.Index == 0 {
 		return answer, err
 	}
-	macs, err := a.floater.host.Who(ctx, view, link, spec.IPs)
+	macs, err := a.floater.host.Who(ctx, view, link, floating.Probe, spec.IPs)
 	if err != nil {
 		return nil, err
 	}

@@ -122,5 +122,7 @@ func (noGossip) DeleteEndpoint(swarmnet.NetworkID, swarmnet.EndpointID) {}
 func (noGossip) Ping(swarmnet.NodeID, netip.AddrPort) error             { return errors.ErrUnsupported }
 func (noGossip) View() gossip.View                                      { return gossip.View{} }
 func (noGossip) SetAlarm(bool, int)                                     {}
+func (noGossip) SetComplaint([]byte)                                    {}
+func (noGossip) Complaints() map[swarmnet.NodeID][]byte                 { return nil }
 func (noGossip) Alarms() map[gossip.Way]int                             { return nil }
 func (noGossip) Changed() <-chan struct{}                               { return nil }

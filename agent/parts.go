@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
@@ -96,6 +97,8 @@ type gossiper interface {
 	View() gossip.View
 	SetAlarm(encrypted bool, size int)
 	Alarms() map[gossip.Way]int
+	SetComplaint(value []byte)
+	Complaints() map[swarmnet.NodeID][]byte
 	Ping(swarmnet.NodeID, netip.AddrPort) error
 	Changed() <-chan struct{}
 }
@@ -108,4 +111,6 @@ type resolver interface {
 	// Refused returns how many queries of each attached task were refused because too many were in progress.
 	Refused() map[swarmnet.TaskID]uint64
 	Stats() dns.Stats
+	// Probe sends queries to the own name servers of a task. If id is empty, it asks those of the host.
+	Probe(ctx context.Context, id swarmnet.TaskID) doctor.NameServers
 }

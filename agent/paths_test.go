@@ -119,7 +119,9 @@ func (fakeGossip) Ping(swarmnet.NodeID, netip.AddrPort) error { return nil }
 
 func (fakeGossip) SetAlarm(bool, int) {}
 
-func (fakeGossip) Alarms() map[gossip.Way]int { return nil }
+func (fakeGossip) SetComplaint([]byte)                    {}
+func (fakeGossip) Complaints() map[swarmnet.NodeID][]byte { return nil }
+func (fakeGossip) Alarms() map[gossip.Way]int             { return nil }
 
 func (wide) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
 

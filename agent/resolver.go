@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/changes"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/redirect"
@@ -86,6 +87,20 @@ func (r *dnsResolver) Reconfigure(t desired.Task) {
 func (r *dnsResolver) Detach(id swarmnet.TaskID) { r.srv.Detach(string(id)) }
 
 func (r *dnsResolver) Stats() dns.Stats { return r.srv.Stats() }
+
+func (r *dnsResolver) Probe(ctx context.Context, id swarmnet.TaskID) (s doctor.NameServers) {
+	switch {
+	case id != "":
+		s.Alive, s.Dead = r.srv.ProbeOwn(ctx, string(id))
+		return s
+	case len(r.cfg.DNS) > 0:
+		s.Source = "the daemon's --dns"
+	case dns.Configured(r.hostFile()):
+		s.Source = r.cfg.ResolvConf
+	}
+	s.Alive, s.Dead = r.srv.ProbeHost(ctx)
+	return s
+}
 
 func (r *dnsResolver) Refused() map[swarmnet.TaskID]uint64 {
 	out := map[swarmnet.TaskID]uint64{}

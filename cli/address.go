@@ -140,7 +140,7 @@ func (a *app) addressLsCmd() *cobra.Command {
 		quiet: func(r row) string { return r.ID },
 		list:  func(ctx context.Context, _ bool) ([]address, error) { return a.ops().FloatingAddresses(ctx) },
 		row: func(f address, noTrunc bool) row {
-			r := row{ID: shortID(f.ID, noTrunc), Name: f.Spec.Name, IPs: ipsText(f), Problem: ops.FloatingProblem(f),
+			r := row{ID: shortID(f.ID, noTrunc), Name: f.Spec.Name, IPs: ipsText(f), Problem: f.Problem(),
 				Constraints: strings.Join(f.Spec.Constraints, ","), Labels: labelText(f.Spec.Labels),
 				rowLabels: rowLabels{f.Spec.Labels}}
 			if h, held := f.Holder(); held {
@@ -166,7 +166,7 @@ func (a *app) inspectAddress(ctx context.Context, ref string) (any, error) {
 		return nil, err
 	}
 	holder, _ := f.Holder()
-	return view.Of(f).With(view.Of(struct{ Holder, Problem string }{holder.NodeName, ops.FloatingProblem(f)})), nil
+	return view.Of(f).With(view.Of(struct{ Holder, Problem string }{holder.NodeName, f.Problem()})), nil
 }
 
 func (a *app) addressInspectCmd() *cobra.Command {

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -12,88 +14,149 @@ import (
 
 	"github.com/swarmnet/swarmnet/daemon"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// finding is a row of `doctor`.
-type finding struct{ Check, Verdict, Found, Cure string }
+// finding is a row of `doctor`. Kind and Object are empty if only this host was examined.
+type finding struct{ Check, Verdict, Found, Cure, Kind, Object string }
 
 func (a *app) doctorCmd() *cobra.Command {
 	var (
 		format, dataDir string
-		quiet           bool
+		quiet, local    bool
 	)
-	cmd := &cobra.Command{Use: "doctor", Short: "Check this host for problems with its networks",
-		Long: `Check the kernel, balancer, forwarding, firewall, ports, MTU, subnets, disks, clock and certificate
-of this host, and test the connections to every manager and node. Each problem is listed with its
-cure. This works without the daemon, too. If there is a problem, the exit status is 1. Docker has no
-such command.`,
-		Args: exactly(), RunE: func(cmd *cobra.Command, _ []string) error {
-			out, err := newPrinter(format, []column[finding]{{"CHECK", "Check"}, {"VERDICT", "Verdict"}, {"FOUND", "Found"}, {"CURE", "Cure"}})
+	cmd := &cobra.Command{Use: "doctor [SERVICE|NODE]", Short: "Name the faults of the cluster, and their cures",
+		Long: `On a manager, examine the whole cluster within 10 seconds: the quorum, every host, the paths between
+the nodes, networks, floating addresses and services. With SERVICE or NODE, show only that one and the
+faults that affect it. If a service and a node have the same name, write service/NAME or node/NAME.
+
+On other hosts, or with --local, check this host and its connections to the other nodes. That works
+without the daemon, too.
+
+Each fault is listed with its cure, and makes the exit status 1. Docker has no such command.`,
+		Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, args []string) error {
+			out, err := newPrinter(format, []column[finding]{
+				{"CHECK", "Check"}, {"VERDICT", "Verdict"}, {"FOUND", "Found"}, {"CURE", "Cure"},
+				{"KIND", "Kind"}, {"OBJECT", "Object"},
+			})
 			if err != nil {
 				return err
 			}
 			if format == "table" {
 				out = writeFindings
 			}
-			found, err := a.examine(cmd.Context(), dataDir)
+			found, err := a.examine(cmd.Context(), args, local, dataDir)
 			if err != nil {
 				return err
 			}
-			rows := []finding{}
+			rows, faults := []finding{}, false
 			for _, f := range found {
-				if !quiet || f.Verdict != doctor.OK {
-					rows = append(rows, finding{f.Check, string(f.Verdict), f.Found, f.Cure})
+				faults = faults || f.GetVerdict() == string(doctor.Wrong)
+				if !quiet || f.GetVerdict() != string(doctor.OK) {
+					rows = append(rows,
+						finding{f.GetCheck(), f.GetVerdict(), ops.Found(f), f.GetCure(), f.GetKind(), f.GetName()})
 				}
 			}
-			if err := out(a.stdout, rows); err != nil {
+			if err := out(a.stdout, rows); err != nil || !faults {
 				return err
 			}
-			if doctor.AnyWrong(found) {
-				return exitStatus(1)
-			}
-			return nil
+			return exitStatus(1)
 		}}
 	cmd.Flags().StringVar(&format, "format", "table", "table, json, 'table TEMPLATE' or TEMPLATE (Go)")
-	cmd.Flags().StringVar(&dataDir, "data-dir", "/var/lib/swarmnet", "data directory of the daemon, read if the daemon does not answer")
-	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "show only problems")
+	cmd.Flags().StringVar(&dataDir, "data-dir", "/var/lib/swarmnet",
+		"data directory of the daemon, read if the daemon does not answer")
+	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "show only faults and notes")
+	cmd.Flags().BoolVar(&local, "local", false, "check only this host, also on a manager")
+	cmd.ValidArgsFunction = a.complete(1, func(ctx context.Context, c pb.ControlClient) ([]ref, error) {
+		services, err := serviceNames(ctx, c)
+		nodes, nodesErr := nodeNames(ctx, c)
+		return append(services, nodes...), cmp.Or(err, nodesErr)
+	})
 	return cmd
 }
 
-// writeFindings prints a table. Each cure is on its own line, because a column for it would be too wide.
+// writeFindings prints a table. Each cure is on its own line, because a column for it would be too wide. Nodes with
+// the same finding share a row.
 func writeFindings(w io.Writer, rows []finding) error {
-	tw := tabwriter.NewWriter(w, 10, 1, 3, ' ', 0)
-	fmt.Fprintln(tw, "CHECK\tVERDICT\tFOUND")
+	var distinct []finding
+	nodes := map[finding][]string{}
 	for _, r := range rows {
-		fmt.Fprintf(tw, "%s\t%s\t%s\n", r.Check, r.Verdict, printable(r.Found))
-		if r.Cure != "" {
-			fmt.Fprintf(tw, "\t\tcure: %s\n", printable(r.Cure))
+		name := r.Object
+		if r.Kind == "node" {
+			r.Object = ""
+		}
+		if nodes[r] = append(nodes[r], name); len(nodes[r]) == 1 {
+			distinct = append(distinct, r)
+		}
+	}
+	tw := tabwriter.NewWriter(w, 10, 1, 3, ' ', 0)
+	line := func(check, verdict, object, text string) {
+		if len(rows) > 0 && rows[0].Kind != "" {
+			verdict += "\t" + printable(object)
+		}
+		fmt.Fprintf(tw, "%s\t%s\t%s\n", check, verdict, printable(text))
+	}
+	line("CHECK", "VERDICT", "OBJECT", "FOUND")
+	for _, r := range distinct {
+		object := r.Kind + " " + strings.Join(nodes[r], ", ")
+		if n := len(nodes[r]); n > 3 {
+			object = fmt.Sprintf("%s %s and %d more", r.Kind, nodes[r][0], n-1)
+		}
+		if line(printable(r.Check), printable(r.Verdict), object, r.Found); r.Cure != "" {
+			line("", "", "", "cure: "+r.Cure)
 		}
 	}
 	return tw.Flush()
 }
 
-// examine asks the daemon for its findings. If the daemon does not answer on its socket, this process does the
+// examine returns the findings of the managers. If no manager answers on this host, it returns those of the host.
+func (a *app) examine(ctx context.Context, args []string, local bool, dataDir string) ([]*pb.Finding, error) {
+	switch {
+	case len(args) > 1 || len(args) == 1 && args[0] == "":
+		return nil, usagef("`swarmnet doctor` takes one SERVICE or NODE, or nothing")
+	case local && len(args) == 1:
+		return nil, usagef("--local checks this host: leave out %q", args[0])
+	case local:
+		return a.examineHost(ctx, dataDir)
+	case len(args) == 1:
+		req := &pb.ExamineRequest{Object: args[0]}
+		if kind, name, ok := strings.Cut(args[0], "/"); ok {
+			req.Kind, req.Object = kind, name
+		}
+		return a.ops().Examine(ctx, req)
+	}
+	found, err := a.ops().Examine(ctx, &pb.ExamineRequest{})
+	if err == nil || !strings.HasPrefix(a.host, "unix://") || ctx.Err() != nil {
+		return found, err
+	}
+	found, hostErr := a.examineHost(ctx, dataDir)
+	if inCluster := func(f *pb.Finding) bool { return f.GetCheck() == "certificate" }; a.conn != nil &&
+		slices.ContainsFunc(found, inCluster) {
+		found = append(found, &pb.Finding{Check: "cluster", Verdict: string(doctor.Note),
+			Found: "only this host was examined", Cure: "for services and the other hosts, run this on a manager"})
+	}
+	return found, hostErr
+}
+
+// examineHost asks the daemon for its findings. If the daemon does not answer on its socket, this process does the
 // checks.
-func (a *app) examine(ctx context.Context, dataDir string) ([]doctor.Finding, error) {
+func (a *app) examineHost(ctx context.Context, dataDir string) (found []*pb.Finding, _ error) {
 	path, here := strings.CutPrefix(a.host, "unix://")
 	if !here {
-		return nil, usagef("doctor looks at the host that it runs on: run it there, without --host %s", a.host)
+		return nil, usagef("--local checks the host that it runs on: run it there, without --host %s", a.host)
 	}
 	local, err := a.local(ctx)
-	if err != nil {
-		if !filepath.IsAbs(path) {
-			return nil, err
-		}
-		return daemon.Doctor(ctx, daemon.Config{DataDir: dataDir, RunDir: filepath.Dir(path), SocketPath: path}, err.Error(), daemon.RunningFacts{}), nil
+	if err == nil {
+		r, err := local.Doctor(ctx, &pb.DoctorRequest{})
+		return r.GetFindings(), err
 	}
-	r, err := local.Doctor(ctx, &pb.DoctorRequest{})
-	if err != nil {
+	if !filepath.IsAbs(path) {
 		return nil, err
 	}
-	var out []doctor.Finding
-	for _, f := range r.GetFindings() {
-		out = append(out, doctor.Finding{Check: f.GetCheck(), Verdict: doctor.Verdict(f.GetVerdict()), Found: f.GetFound(), Cure: f.GetCure()})
+	cfg := daemon.Config{DataDir: dataDir, RunDir: filepath.Dir(path), SocketPath: path}
+	for _, f := range daemon.Doctor(ctx, cfg, err.Error(), daemon.RunningFacts{}) {
+		found = append(found, &pb.Finding{Check: f.Check, Verdict: string(f.Verdict), Found: f.Found, Cure: f.Cure})
 	}
-	return out, nil
+	return found, nil
 }

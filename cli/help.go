@@ -338,6 +338,7 @@ The YAML file of --config can set every other flag by its name.`,
   swarmnet daemon --config /etc/swarmnet.yaml`,
 	},
 	"doctor": {example: `  swarmnet doctor
+  swarmnet doctor web
   swarmnet doctor -q --format json`},
 	"diff": {
 		long: `Compare the kernel's network configuration on a node with swarmnet's desired state, and change

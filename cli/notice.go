@@ -147,6 +147,8 @@ func awaited(method string, req any) string {
 		return "the sandbox to get its addresses and to start"
 	case method == pb.Local_Doctor_FullMethodName:
 		return "the daemon to finish its checks and probes"
+	case method == pb.Diagnosis_Examine_FullMethodName, method == pb.Diagnosis_TraceTask_FullMethodName:
+		return "the nodes to finish their probes"
 	case method == pb.Control_RemoveNetwork_FullMethodName:
 		return "the last tasks on the network to stop"
 	case method == pb.Control_DiffNode_FullMethodName:

@@ -23,6 +23,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/rpcauth"
@@ -78,7 +79,9 @@ func Run(ctx context.Context, cfg Config) error {
 		l.Close()
 		return err
 	}
-	d := &daemon{cfg: cfg, contacts: contacts, balancing: balancing, features: kernelFeatures(cfg.Logger), log: cfg.Logger, started: time.Now(), changed: make(chan struct{}, 1), agentSet: make(chan struct{})}
+	d := &daemon{cfg: cfg, contacts: contacts, balancing: balancing, log: cfg.Logger, started: time.Now(),
+		changed: make(chan struct{}, 1), agentSet: make(chan struct{})}
+	d.tested, d.features = kernelFeatures(cfg.Logger)
 	d.audit, d.sockets = auditLog, sockets
 	d.containers = cfg.newContainerd()
 	_ = firstLook(ctx, d.containers) // the agent notices if it starts later
@@ -141,7 +144,8 @@ type daemon struct {
 	cfg        Config
 	contacts   []string // HOST:PORT of managers from the configuration
 	balancing  agent.Balancing
-	features   []string // kernel features found at the start
+	tested     []doctor.Feature // kernel features at the start
+	features   []string         // names of those that work
 	log        *slog.Logger
 	started    time.Time
 	audit      *audit.Log // may be nil
@@ -149,7 +153,7 @@ type daemon struct {
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex
-	probing     atomic.Int32 // number of running calls of answerProbe
+	probing     atomic.Int32 // number of running calls of answerProbe and answerCheckup
 
 	mu      sync.Mutex
 	member  *member

@@ -40,7 +40,11 @@ type RunningFacts struct {
 	FirewallOff bool
 
 	agent  *agent.Agent // nil outside a cluster
-	docker *doctor.Docker
+	docker func(context.Context) *doctor.Docker
+	// nameServers is nil without an agent.
+	nameServers func(context.Context) doctor.NameServers
+	features    []doctor.Feature    // as tested at the daemon's start
+	checkup     *pb.CheckupQuestion // nil unless a manager asks
 }
 
 // Doctor looks for problems of this host's networks. It works without a running daemon, because it reads the cluster's
@@ -51,6 +55,12 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	if err != nil {
 		return []doctor.Finding{{Check: "daemon", Verdict: doctor.Wrong, Found: err.Error()}}
 	}
+	f, more := observeHost(ctx, cfg, down, running)
+	return append(doctor.Examine(f), more...)
+}
+
+// observeHost returns the facts for Doctor, and the findings that need further ones.
+func observeHost(ctx context.Context, cfg Config, down string, running RunningFacts) (doctor.Facts, []doctor.Finding) {
 	sight := look.Config{NetnsDir: filepath.Join(cfg.RunDir, "netns"), Port: swarmnet.DefaultDataPathPort}
 	var (
 		cert *doctor.Cert
@@ -82,7 +92,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 		}
 	}
 	sight.IPv6 = sight.IPv6 || running.IPv6
-	f := look.Observe(ctx, sight)
+	f := running.probe(ctx, cfg, sight, down == "")
 	f.Daemon, f.Member, f.Cert = down, member, cert
 	f.ManagerErr, f.ManagerCure = running.ManagerErr, running.ManagerCure
 	if r, err := loadRemoval(cfg.DataDir); err != nil {
@@ -93,9 +103,8 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	if down == "" { // this process is the daemon
 		f.Limits = &doctor.Limits{}
 		f.Limits.Missing, f.Limits.Cure = cgroup.Own().Missing()
-		f.Containerd = cfg.containerdFacts(ctx)
 	}
-	f.Objects, f.Docker = running.Objects, running.docker
+	f.Objects = running.Objects
 	f.Disks = disks(cfg, &unseen)
 	for _, p := range running.Degraded {
 		f.Degraded = append(f.Degraded, p.Why)
@@ -109,7 +118,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	}
 	addHostFacts(&f, cfg, rec, sight)
 	if running.agent != nil {
-		f.CutOff, f.Floating = running.agent.CutOff(), running.agent.FloatingFacts(ctx)
+		f.CutOff = running.agent.CutOff()
 	}
 	if set.Self != "" {
 		if f.Clashes, f.Networks, err = clashes(set, running); err != nil {
@@ -119,7 +128,7 @@ func Doctor(ctx context.Context, cfg Config, down string, running RunningFacts) 
 	f.Capacity.Ingress, f.Rooms = addressUse(set)
 	addBalancer(&f, running.Balancer)
 	f.Skipped = append(f.Skipped, unseen...)
-	return append(doctor.Examine(f), natFindings(rec.Addresses, local, f.Nodes)...)
+	return f, natFindings(rec.Addresses, local, f.Nodes)
 }
 
 // withoutStopped leaves out the addresses of managers that are known to be locked or damaged. Other checks report them,
@@ -221,15 +230,14 @@ func addBalancer(f *doctor.Facts, b agent.Balancing) {
 	f.Balancer, f.BalancerWhy, f.VIPBalancer = b.String(), b.Why(), b.ForVIPs()
 }
 
-// kernelFeatures returns the names of the kernel features that sandboxes and networks need and this kernel has. It logs
-// each missing one with its remedy.
-func kernelFeatures(log *slog.Logger) []string {
+// kernelFeatures tests the kernel features that sandboxes and networks need, and returns the names of those that work.
+// It logs each missing one with its remedy.
+func kernelFeatures(log *slog.Logger) (all []doctor.Feature, names []string) {
 	all, err := look.Features()
 	if err != nil {
 		log.Warn("cannot test this kernel's features: see `swarmnet doctor`", "err", err)
-		return nil
+		return nil, nil
 	}
-	var names []string
 	for _, f := range all {
 		if f.Err == "" {
 			names = append(names, f.Name)
@@ -237,7 +245,7 @@ func kernelFeatures(log *slog.Logger) []string {
 		}
 		log.Warn("this kernel lacks a feature", "what", f.Name, "err", f.Err, "without", f.Restriction, "cure", f.Cure)
 	}
-	return names
+	return all, names
 }
 
 func certificate(dir string) *doctor.Cert {
@@ -269,7 +277,7 @@ func addClusterData(c *look.Config, set swarmnet.AssignmentSet) {
 	}
 	for _, v := range set.Services {
 		for _, p := range v.IngressPorts() {
-			if p.Protocol == swarmnet.TCP && p.Published != 0 && !p.Floats() {
+			if p.Protocol == swarmnet.TCP && p.Published != 0 && !p.Floats() && !v.Spec.HasPolicy() {
 				c.Published = append(c.Published, p.Published)
 			}
 		}
@@ -281,34 +289,4 @@ func addClusterData(c *look.Config, set swarmnet.AssignmentSet) {
 		}
 	}
 	slices.SortFunc(c.Nodes, func(a, b swarmnet.Node) int { return cmp.Compare(a.Name(), b.Name()) })
-}
-
-func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.DoctorResponse, error) {
-	resp := &pb.DoctorResponse{}
-	running := RunningFacts{Balancer: s.d.balancing, FirewallOff: s.d.cfg.HostFirewall == FirewallOff}
-	s.d.mu.Lock()
-	a := s.d.agent
-	s.d.mu.Unlock()
-	if a != nil {
-		running.Degraded, running.Failing, running.Refused = a.Degraded(), a.Failures(), a.RefusedQueries()
-		if s.d.current() != nil {
-			running.agent = a
-		}
-	}
-	running.Objects, running.docker = s.objectFacts(a), s.dockerFacts(ctx)
-	if m := s.d.current(); m != nil {
-		if err := m.managerError(); err != nil {
-			running.ManagerErr, running.ManagerCure = err.Error(), m.managerCure()
-		}
-	}
-	if mgr, err := s.d.manager(); err == nil {
-		running.Networks, running.Nodes = slices.Collect(mgr.View().Networks()), slices.Collect(mgr.View().Nodes())
-	}
-	for _, n := range s.d.local.Read().Networks {
-		running.IPv6 = running.IPv6 || n.Spec.IPv6
-	}
-	for _, f := range append(Doctor(ctx, s.d.cfg, "", running), s.d.auditFindings()...) {
-		resp.Findings = append(resp.Findings, &pb.Finding{Check: f.Check, Verdict: string(f.Verdict), Found: f.Found, Cure: f.Cure})
-	}
-	return resp, nil
 }

@@ -2,12 +2,86 @@ package daemon
 
 import (
 	"context"
+	"slices"
+	"sync"
 
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/doctor"
+	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
+
+func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.DoctorResponse, error) {
+	resp := &pb.DoctorResponse{}
+	for _, f := range append(Doctor(ctx, s.d.cfg, "", s.runningFacts()), s.d.auditFindings()...) {
+		resp.Findings = append(resp.Findings, findingToProto(f))
+	}
+	return resp, nil
+}
+
+func (s *localServer) runningFacts() RunningFacts {
+	running := RunningFacts{Balancer: s.d.balancing, FirewallOff: s.d.cfg.HostFirewall == FirewallOff}
+	running.features = s.d.tested
+	s.d.mu.Lock()
+	a := s.d.agent
+	s.d.mu.Unlock()
+	if a != nil {
+		running.Degraded, running.Failing, running.Refused = a.Degraded(), a.Failures(), a.RefusedQueries()
+		running.nameServers = a.NameServers
+		if s.d.current() != nil {
+			running.agent = a
+		}
+	}
+	running.Objects, running.docker = s.objectFacts(a), s.dockerFacts
+	if m := s.d.current(); m != nil {
+		if err := m.managerError(); err != nil {
+			running.ManagerErr, running.ManagerCure = err.Error(), m.managerCure()
+		}
+	}
+	if mgr, err := s.d.manager(); err == nil {
+		running.Networks, running.Nodes = slices.Collect(mgr.View().Networks()), slices.Collect(mgr.View().Nodes())
+	}
+	for _, n := range s.d.local.Read().Networks {
+		running.IPv6 = running.IPv6 || n.Spec.IPv6
+	}
+	return running
+}
+
+// probe makes the observations that may have to wait, all at the same time.
+func (r RunningFacts) probe(ctx context.Context, cfg Config, sight look.Config, inDaemon bool) doctor.Facts {
+	ofCluster := r.checkup == nil || r.checkup.GetOwn()
+	if r.checkup != nil && r.agent != nil {
+		sight = forCheckup(sight, r.checkup, r.agent.Unreached())
+		// A missing module may have been loaded since the start.
+		sight.Light = sight.Light &&
+			!slices.ContainsFunc(r.features, func(f doctor.Feature) bool { return f.Err != "" && f.Restriction == "" })
+	}
+	var wg sync.WaitGroup
+	var more doctor.Facts
+	if inDaemon {
+		wg.Go(func() {
+			more.Containerd = cfg.containerdFacts(ctx)
+			more.Containerd.Needed = r.agent != nil && r.agent.NeedsContainerd()
+		})
+	}
+	if r.docker != nil {
+		wg.Go(func() { more.Docker = r.docker(ctx) })
+	}
+	if r.nameServers != nil {
+		wg.Go(func() { more.NameServers = r.nameServers(ctx) })
+	}
+	if ofCluster && r.agent != nil {
+		wg.Go(func() { more.Floating = r.agent.FloatingFacts(ctx) })
+	}
+	f := look.Observe(ctx, sight)
+	if wg.Wait(); sight.Light {
+		f.Features = r.features
+	}
+	f.Containerd, f.NameServers, f.Floating, f.Docker = more.Containerd, more.NameServers, more.Floating, more.Docker
+	return f
+}
 
 // dockerFacts returns doctor's input about Docker's engine, or nil.
 func (s *localServer) dockerFacts(ctx context.Context) *doctor.Docker {

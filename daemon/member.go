@@ -144,7 +144,10 @@ func (m *member) agentConfig() agent.Config {
 		OnSet:       m.observe,
 		OnRemoved:   m.reportRemoval,
 		Probe:       m.d.answerProbe,
+		Checkup:     m.d.answerCheckup,
 		Local:       m.d.local,
+
+		WhyNoSession: m.whyNoSession,
 	}
 }
 

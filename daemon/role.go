@@ -65,6 +65,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 		JoinVia:       m.managers(),
 		Contacts:      m.d.contacts,
 		MaxLevel:      uint32(m.d.cfg.MaxFeatureLevel),
+		Checkup:       m.d.answerCheckup,
 		Logger:        m.log,
 		AuditLog:      m.d.audit,
 	})

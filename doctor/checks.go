@@ -224,11 +224,6 @@ func certificate(f Facts) []Finding {
 	return one("certificate", OK, found, "")
 }
 
-func managers(f Facts) []Finding {
-	return paths("manager", f.Managers,
-		"see that the manager runs and is not locked, and that no firewall between drops TCP to that port")
-}
-
 // pathMTU reports paths on which large packets to another node are lost without an ICMP message. The other node reports
 // the other direction itself.
 func pathMTU(f Facts) []Finding {
@@ -245,8 +240,7 @@ func pathMTU(f Facts) []Finding {
 		name := fmt.Sprintf("%s (%s)", p.Name, host(p.Addr))
 		switch {
 		case p.Arrives < p.Route:
-			out = append(out, Finding{"path-mtu", Wrong, fmt.Sprintf("%s: of packets that its route takes, of up to %d octets, none of more than %d arrives, and nobody says so: overlay networks are lowered to what arrives%s",
-				name, p.Route, p.Arrives, fixedMTUs(f, p)), "have what is between carry as much as the hosts' interfaces do, or lower those; let ICMP \"fragmentation needed\" pass"})
+			out = append(out, f.Narrow(p))
 		case p.ReportedMTU > 0 && p.ReportedMTU < p.Arrives:
 			out = append(out, Finding{"path-mtu", Note, fmt.Sprintf("%s: it can send and receive %d octets, here are %d: overlay networks are lowered to the least", name, p.ReportedMTU, p.Arrives),
 				"run `swarmnet doctor` there"})
@@ -256,6 +250,15 @@ func pathMTU(f Facts) []Finding {
 		return one("path-mtu", OK, fmt.Sprintf("packets of up to %d octets get through to %d of %d nodes", least, tried, len(f.Nodes)), "")
 	}
 	return out
+}
+
+// Narrow returns the finding for a path on which large packets are lost.
+func (f Facts) Narrow(p Path) Finding {
+	found := fmt.Sprintf("%s (%s): of packets that its route takes, of up to %d octets, none of more than %d arrives, "+
+		"and nobody says so: overlay networks are lowered to what arrives", p.Name, host(p.Addr), p.Route, p.Arrives)
+	return Finding{"path-mtu", Wrong, found + fixedMTUs(f, p),
+		"have what is between carry as much as the hosts' interfaces do, or lower those; " +
+			`let ICMP "fragmentation needed" pass`}
 }
 
 // leastIPv6 is the minimum MTU of an IPv6 link, in octets (RFC 8200 section 5).

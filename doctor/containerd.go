@@ -1,7 +1,10 @@
 package doctor
 
-// Containerd tells whether the daemon can run images. One of the fields is set.
-type Containerd struct{ Version, Err string }
+// Containerd tells whether the daemon can run images.
+type Containerd struct {
+	Version, Err string // one of them is set
+	Needed       bool   // the node is known to run images
+}
 
 func containers(f Facts) []Finding {
 	switch c := f.Containerd; {
@@ -9,6 +12,9 @@ func containers(f Facts) []Finding {
 		return nil
 	case c.Err == "":
 		return []Finding{{Check: "containers", Verdict: OK, Found: "images run on containerd " + c.Version}}
+	case c.Needed:
+		return one("containers", Wrong, "images cannot start here: "+c.Err,
+			"`systemctl restart containerd`; if the node is to run no images, restart the daemon")
 	default:
 		return []Finding{{
 			Check: "containers", Verdict: Note, Found: "images cannot start here: " + c.Err,

@@ -108,6 +108,7 @@ type Facts struct {
 	Nodes              []Path
 	Objects            Objects
 	Floating           []Floating
+	NameServers        NameServers
 	// Skipped are the checks that were not possible, with the reasons.
 	Skipped []Finding
 }
@@ -153,8 +154,11 @@ type Cert struct {
 
 // Path is the connection to another node.
 type Path struct {
+	Node swarmnet.NodeID // empty for a manager's API
 	Name string
 	Addr string
+	// MACs are those of the hosts that answer for the node's address by ARP or NDP.
+	MACs []swarmnet.MAC
 	// Err is the reason why it does not work, or empty.
 	Err string
 	// Remark describes a peculiarity of a working connection.
@@ -181,7 +185,7 @@ func Examine(f Facts) []Finding {
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
 		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate,
 		rootCertificate, managers, encryption, nodes, pathMTU,
-		floatingAddresses, ambiguousNames, sparedPorts, leftovers, waitingSlots,
+		nameServers, floatingAddresses, ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {
 		out = append(out, check(f)...)
 	}

@@ -115,7 +115,7 @@ func failedForwarding(f Facts) (findings []Finding) {
 				blocks = append(blocks, firewall.Block{Cause: cause, Cure: c.LetForward(f.HostLink), Certain: certain})
 			}
 		}
-		findings = append(findings, explained(Finding{"firewall", v, found,
+		findings = append(findings, Explained(Finding{"firewall", v, found,
 			"check `nft list ruleset`, `iptables-legacy-save`, `ip rule` and the firewalls between the hosts"}, blocks))
 	}
 	out, in := f.forwarded()

@@ -26,6 +26,9 @@ type Probe struct {
 	Err  string // empty: there was an answer
 }
 
+// Refused is the error of a probe if the host answers that nothing listens.
+const Refused = "refused"
+
 // Failed returns the ports of the probes without an answer.
 func Failed(probes []Probe) (out []firewall.Port) {
 	for _, p := range probes {
@@ -54,13 +57,26 @@ func (f Facts) BlocksIn(ports []firewall.Port) (out []firewall.Block) {
 	return out
 }
 
-// explained adds the causes and cures of blocks to a finding. If some are certain, it leaves out the others.
-func explained(f Finding, blocks []firewall.Block) Finding {
+// BlocksOut returns the rules of this host that may drop its packets to ports of other nodes.
+func (f Facts) BlocksOut(ports []firewall.Port) (out []firewall.Block) {
+	for _, c := range f.Outgoing {
+		if c.Filters(f.Underlay.Addr) {
+			out = append(out, c.BlocksOut(ports, f.Underlay.Name)...)
+		}
+	}
+	return out
+}
+
+// Explained adds the causes and cures of blocks to a finding. If some are certain, it leaves out the others.
+func Explained(f Finding, blocks []firewall.Block) Finding {
 	certain := slices.ContainsFunc(blocks, func(b firewall.Block) bool { return b.Certain })
 	var causes, cures []string
 	for _, b := range blocks {
-		if b.Certain == certain {
-			causes, cures = append(causes, b.Cause), append(cures, b.Cure)
+		if b.Certain == certain && !slices.Contains(causes, b.Cause) {
+			causes = append(causes, b.Cause)
+		}
+		if b.Certain == certain && !slices.Contains(cures, b.Cure) {
+			cures = append(cures, b.Cure)
 		}
 	}
 	switch {
@@ -74,7 +90,8 @@ func explained(f Finding, blocks []firewall.Block) Finding {
 	return f
 }
 
-const openBetween = "open the ports in the firewalls of both hosts and between them, such as a cloud's security groups"
+// OpenBetween is the cure for closed ports if no rule is known.
+const OpenBetween = "open the ports in the firewalls of both hosts and between them, such as a cloud's security groups"
 
 // nodes reports the probes from this node to the others.
 func nodes(f Facts) (out []Finding) {
@@ -99,18 +116,13 @@ func nodes(f Facts) (out []Finding) {
 
 // closedPorts reports a node that is up and does not answer on all ports.
 func closedPorts(f Facts, n Path) Finding {
-	var blocks, own []firewall.Block
+	var blocks []firewall.Block
 	for _, b := range n.Blocks {
 		b.Cause, b.Cure = b.Cause+" on "+n.Name, "on "+n.Name+": "+b.Cure
 		blocks = append(blocks, b)
 	}
-	for _, c := range f.Outgoing {
-		if c.Filters(f.Underlay.Addr) {
-			own = append(own, c.BlocksOut(Failed(n.Out), f.Underlay.Name)...)
-		}
-	}
 	answers := slices.DeleteFunc(slices.Clone(f.Ports), func(p firewall.Port) bool { return !n.failedBothWays(p) })
-	for _, b := range append(own, f.BlocksIn(answers)...) {
+	for _, b := range append(f.BlocksOut(Failed(n.Out)), f.BlocksIn(answers)...) {
 		b.Cause, b.Cure = b.Cause+" here", "here: "+b.Cure
 		blocks = append(blocks, b)
 	}
@@ -121,7 +133,7 @@ func closedPorts(f Facts, n Path) Finding {
 		}
 	}
 	found := fmt.Sprintf("%s (%s) is up, but probes fail: %s", n.Name, host(n.Addr), strings.Join(errs, ", "))
-	return explained(Finding{"node", Wrong, found, "see that its daemon runs, and " + openBetween}, blocks)
+	return Explained(Finding{"node", Wrong, found, "see that its daemon runs, and " + OpenBetween}, blocks)
 }
 
 // failedBothWays reports whether a probe to the node has failed whose answer would arrive at the port own.
@@ -164,7 +176,7 @@ func nodePorts(f Facts) (out []Finding) {
 	names := func(all []string) string { slices.Sort(all); return some(slices.Compact(all)) }
 	if closed != nil {
 		found := fmt.Sprintf("probes from %s do not reach this node on %s", names(fail), portList(closed))
-		out = append(out, explained(Finding{"node-ports", Wrong, found, openBetween}, f.BlocksIn(closed)))
+		out = append(out, Explained(Finding{"node-ports", Wrong, found, OpenBetween}, f.BlocksIn(closed)))
 	}
 	out = append(out, closedByRules(f, untested)...)
 	// Gossip over UDP has the same ports in both directions, so a firewall takes its probes for replies.

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/floating"
 	"github.com/swarmnet/swarmnet/internal/floating/kernel"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
@@ -26,7 +27,7 @@ func whoMain() error {
 	link, _ := view.LinkFor(spec)
 	for err == nil {
 		var macs map[netip.Addr][]swarmnet.MAC
-		macs, err = kernel.Host{}.Who(context.Background(), view, link, spec.IPs)
+		macs, err = kernel.Host{}.Who(context.Background(), view, link, floating.Probe, spec.IPs)
 		var names []string
 		for _, mac := range slices.Concat(macs[front4], macs[front6]) {
 			names = append(names, mac.String())

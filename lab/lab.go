@@ -154,7 +154,7 @@ func writeNodeFiles(dir string, u Underlay) error {
 	}
 	u.writeHost(&hosts, Outside)
 	return errors.Join(
-		os.WriteFile(filepath.Join(dir, "resolv.conf"), []byte("# a lab has no name server of its own\nnameserver 127.0.0.1\noptions timeout:1 attempts:1\n"), 0o644),
+		os.WriteFile(filepath.Join(dir, "resolv.conf"), []byte("# a lab has no name server of its own\noptions timeout:1 attempts:1\n"), 0o644),
 		os.WriteFile(filepath.Join(dir, "hosts"), []byte(hosts.String()), 0o644),
 	)
 }

@@ -50,6 +50,8 @@ type Config struct {
 	Logger   *slog.Logger
 	FS       vfs.FS     // default: the host's
 	AuditLog *audit.Log // may be nil
+	// Checkup observes this manager's own node. If it is nil, the node is asked like the others.
+	Checkup func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error)
 
 	auditEvery uint64 // see raftnode.Config
 }
@@ -71,6 +73,7 @@ type Manager struct {
 	ca          *caServer
 	node        atomic.Pointer[raftnode.Node] // nil until Run has opened it
 	levels      levels
+	checkups    checkups
 	sealing     sync.Mutex // held while the unlock key is applied to the disk
 	shared      sharedEntries
 	removed     chan struct{}
@@ -102,6 +105,7 @@ func New(cfg Config) (*Manager, error) {
 		cfg: cfg, log: cfg.Logger, listener: l, replica: newReplica(),
 		removed: make(chan struct{}), ready: make(chan struct{}), successor: make(chan uint64, 1),
 	}
+	m.checkups.wanted = make(chan struct{})
 	m.ca = &caServer{m: m}
 	m.dispatcher = dispatcher.New(dispatcher.Config{Self: cfg.Identity.NodeID(), Backend: m, Logger: cfg.Logger})
 	m.control = controlapi.New(m)
@@ -177,6 +181,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		g.Go(func() error { m.writeAuditLog(gctx, log); return nil })
 	}
 	g.Go(func() error { return m.closeRetired(gctx) })
+	g.Go(func() error { return m.repeatCheckups(gctx) })
 	g.Go(func() error { return m.start(gctx) })
 	g.Go(func() error { return m.followAutolock(gctx) })
 	g.Go(func() error { return m.findMembers(gctx, node) })

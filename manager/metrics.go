@@ -66,6 +66,7 @@ func (m *Manager) Collect(s *metrics.Scrape) {
 		collectNodes(s, v)
 		collectServices(s, v)
 		collectNetworks(s, v)
+		m.collectFaults(s)
 	}
 }
 

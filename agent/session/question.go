@@ -31,6 +31,10 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		p, perr := s.cfg.Probe(ctx, q.GetProbe())
 		a.What, err = &pb.Answer_Probe{Probe: p}, perr
 	}
+	if q.GetCheckup() != nil && s.cfg.Checkup != nil {
+		c, cerr := s.cfg.Checkup(ctx, q.GetCheckup())
+		a.What, err = &pb.Answer_Checkup{Checkup: c}, cerr
+	}
 	if q.GetTrace() != nil && s.cfg.Trace != nil {
 		r, terr := s.cfg.Trace(ctx, q.GetTrace())
 		a.What, err = &pb.Answer_Trace{Trace: r}, terr

@@ -47,6 +47,8 @@ type Config struct {
 	Capture func(context.Context, *pb.CaptureQuestion) (*pb.CaptureAnswer, error)
 	// Logs passes the output of a task to sink. If it is nil, managers cannot request that.
 	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
+	// Checkup observes the node. It may be nil.
+	Checkup func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error)
 	// Probe sends packets to the ports of another node. If it is nil, that node cannot request this.
 	Probe ProbeFunc
 	// TunnelPortHolder answers the question tunnel_port. It may be nil.

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/firewall"
 	fkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
@@ -49,9 +51,15 @@ type Config struct {
 	PingGossip func(swarmnet.Node) error
 	// Ask makes another node call Answer for this one. It is nil without a running daemon.
 	Ask func(context.Context, swarmnet.Node, Request) (Reply, error)
+	// Checkup is set if a manager examines many nodes. It compares their probes, and cannot wait long.
+	Checkup bool
+	// Claimed are those of Nodes for whose addresses the LAN is asked, to find a second host with one of them.
+	Claimed []swarmnet.Node
+	// Light leaves out the test of the kernel's features. It connects to a published port only if a rule may close it.
+	Light bool
 }
 
-// Observe returns the facts about the host. Checks that were not possible are in Facts.Unseen. It takes a few seconds,
+// Observe returns the facts about the host. Checks that were not possible are in Facts.Skipped. It takes a few seconds,
 // or about ten if large packets are lost on the way to a node.
 func Observe(ctx context.Context, cfg Config) doctor.Facts {
 	f := doctor.Facts{Now: time.Now(), HostLink: fabric.HostLink}
@@ -64,9 +72,31 @@ func Observe(ctx context.Context, cfg Config) doctor.Facts {
 	o := &observer{cfg: cfg, facts: &f}
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Managers = reachManagers(ctx, cfg) })
-	wg.Go(func() { f.Nodes, f.Egress = reachNodes(ctx, cfg) })
+	var noFeatures error
+	if !cfg.Light {
+		wg.Go(func() { f.Features, noFeatures = Features() })
+	}
 	o.observe(ctx)
-	wg.Wait()
+	closes := func(c firewall.Chain) bool { return c.Lost(f.HostLink, f.Underlay.Name) != "" }
+	peers := cfg
+	if cfg.Light && !slices.ContainsFunc(f.Forwarding, closes) {
+		peers.Published = nil
+	}
+	f.Nodes, f.Egress = reachNodes(ctx, peers)
+	if wg.Wait(); noFeatures != nil {
+		o.skipped("kernel", noFeatures)
+	}
+	return f
+}
+
+// ObserveManagers returns only the facts about connections to the managers.
+func ObserveManagers(ctx context.Context, cfg Config) doctor.Facts {
+	f := doctor.Facts{Now: time.Now(), Managers: reachManagers(ctx, cfg)}
+	if host, err := nl.Open(cfg.HostNS); err == nil { // without the rules, no cause is found
+		defer host.Close()
+		f.Underlay, _ = (&observer{cfg: cfg}).underlay(host)
+		f.Outgoing, _ = fkernel.AllChains(ctx, host.NS(), fkernel.Output)
+	}
 	return f
 }
 
@@ -87,11 +117,6 @@ func (o *observer) skipped(check string, err error) {
 func (o *observer) observe(ctx context.Context) {
 	f := o.facts
 	f.Clock = clock()
-	if features, err := Features(); err != nil {
-		o.skipped("kernel", err)
-	} else {
-		f.Features = features
-	}
 	host, err := nl.Open(o.cfg.HostNS)
 	if err != nil {
 		o.skipped("host", err)

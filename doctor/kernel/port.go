@@ -21,6 +21,9 @@ import (
 // port if their VNIs differ and their options agree, and they may be in any namespace. So it tries to create one.
 func VXLANPort(cfg Config) (doctor.Port, error) {
 	p := doctor.Port{Number: cfg.Port, Ours: cfg.ours()}
+	if p.Ours {
+		return p, nil
+	}
 	host, err := nl.Open(cfg.HostNS)
 	if err != nil {
 		return p, err
@@ -32,7 +35,7 @@ func VXLANPort(cfg Config) (doctor.Port, error) {
 		who, bound = hostport.Find(swarmnet.UDP, netip.Addr{}, cfg.Port)
 		return nil
 	})
-	if err != nil || !bound || p.Ours {
+	if err != nil || !bound {
 		return p, err
 	}
 	if who.PID != 0 {

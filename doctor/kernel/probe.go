@@ -91,6 +91,10 @@ func probePorts(ctx context.Context, cfg Config, n swarmnet.Node, published uint
 		wg.Go(func() { out[i] = doctor.Probe{Port: p, Err: probeError(retry(ctx, tests[i]))} })
 	}
 	wg.Wait()
+	overTCP := firewall.Port{Number: d.GossipAddr.Port(), Protocol: "tcp", For: doctor.ForGossip}
+	if slices.Contains(doctor.Failed(out), overTCP) {
+		return out
+	}
 	return slices.DeleteFunc(out, func(p doctor.Probe) bool {
 		if p.Err == "" || p.Port.For != doctor.ForGossip || p.Port.Protocol != "udp" {
 			return false
@@ -108,7 +112,7 @@ func probeError(err error) string {
 	case errors.Is(err, pathmtu.ErrSilent), os.IsTimeout(err):
 		return "no answer"
 	case errors.Is(err, unix.ECONNREFUSED):
-		return "refused"
+		return doctor.Refused
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.EADDRNOTAVAIL):
 		return "the sender has not set up its networks"
 	}
@@ -125,6 +129,9 @@ func egress(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Attempt {
 	err := dialTCP(ctx, cfg.fabric(), to.String())
 	if err != nil && pathkernel.Ping(ctx, cfg.fabric(), to.Addr()) == nil {
 		err = nil
+	}
+	if err != nil && expired(ctx) {
+		return doctor.Attempt{}
 	}
 	return doctor.Attempt{Node: n.Name(), Err: probeError(err)}
 }
@@ -149,11 +156,15 @@ func askNodes(ctx context.Context, cfg Config, paths []doctor.Path) {
 	published := answeringPort(ctx, cfg)
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	most := mostAsked
+	if cfg.Light {
+		most = 1
+	}
 	asked := map[bool]int{} // by whether all ports answer
 	var wg sync.WaitGroup
 	for i, n := range cfg.Nodes {
 		p, silent := &paths[i], doctor.Failed(paths[i].Out)
-		if n.Status.State != swarmnet.NodeReady || asked[silent == nil] == mostAsked {
+		if n.Status.State != swarmnet.NodeReady || asked[silent == nil] == most || cfg.Checkup && p.Err != "" {
 			continue
 		}
 		asked[silent == nil]++

@@ -38,8 +38,21 @@ func reachManagers(ctx context.Context, cfg Config) []doctor.Path {
 
 // reachNodes probes all other nodes, asks some of them to probe this one, and tests the host's forwarding.
 func reachNodes(ctx context.Context, cfg Config) ([]doctor.Path, doctor.Attempt) {
+	var wg sync.WaitGroup
+	var macs map[netip.Addr][]swarmnet.MAC
+	if len(cfg.Claimed) > 0 {
+		wg.Go(func() { macs = claimants(ctx, cfg) })
+	}
+	var once sync.Once
+	var forwarded doctor.Attempt
 	paths := eachPath(cfg.Nodes, func(n swarmnet.Node) doctor.Path {
 		p := reachNode(ctx, cfg, n)
+		if expired(ctx) {
+			return doctor.Path{Node: n.ID, Name: p.Name, Addr: p.Addr, Remark: "there was no time to probe it"}
+		}
+		if len(p.Out) > 0 && len(doctor.Failed(p.Out)) == 0 {
+			once.Do(func() { wg.Go(func() { forwarded = egress(ctx, cfg, n) }) })
+		}
 		if slices.Contains(p.Out, doctor.Probe{Port: cfg.vxlan()}) {
 			p.Route, p.Arrives = largest(ctx, cfg, n)
 			p.ReportedMTU = n.Description.UnderlayMTU
@@ -47,12 +60,17 @@ func reachNodes(ctx context.Context, cfg Config) ([]doctor.Path, doctor.Attempt)
 		return p
 	})
 	askNodes(ctx, cfg, paths)
-	for i, p := range paths {
-		if len(p.Out) > 0 && len(doctor.Failed(p.Out)) == 0 {
-			return paths, egress(ctx, cfg, cfg.Nodes[i])
-		}
+	wg.Wait()
+	for i, n := range cfg.Nodes {
+		paths[i].MACs = macs[n.Description.VTEP.Unmap()]
 	}
-	return paths, doctor.Attempt{}
+	return paths, forwarded
+}
+
+// expired reports whether the time is over, so that a failed probe proves nothing. A socket may notice it before ctx.
+func expired(ctx context.Context) bool {
+	end, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && !time.Now().Before(end)
 }
 
 // prober returns the sender of VXLAN packets to a node. ok is false if the two share no ingress network.
@@ -70,7 +88,11 @@ func (cfg Config) prober(n swarmnet.Node) (p pathkernel.Prober, peer pathmtu.Pee
 // they are unknown.
 func largest(ctx context.Context, cfg Config, n swarmnet.Node) (route, arrives int) {
 	prober, peer, _ := cfg.prober(n)
-	route, arrives, err := prober.Search(ctx, peer, 0)
+	known := 0
+	if cfg.Checkup { // a search takes too long, so it confirms the size that the nodes have measured
+		known = min(cfg.Self.Description.UnderlayMTU, n.Description.UnderlayMTU)
+	}
+	route, arrives, err := prober.Search(ctx, peer, known)
 	if err != nil {
 		return 0, 0
 	}
@@ -96,21 +118,26 @@ func eachPath[T any](list []T, reach func(T) doctor.Path) []doctor.Path {
 // uses the VXLAN port, the host refuses packets (RFC 1122 section 3.2.2.1).
 func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 	vtep := n.Description.VTEP
-	p := doctor.Path{Name: n.Name(), Addr: netip.AddrPortFrom(vtep, cfg.Port).String()}
+	p := doctor.Path{Node: n.ID, Name: n.Name(), Addr: netip.AddrPortFrom(vtep, cfg.Port).String()}
 	if !vtep.IsValid() {
 		p.Addr, p.Remark = "no data path address", "it has not yet said where its VXLAN traffic goes"
 		return p
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pinged := make(chan error, 1)
+	go func() { pinged <- pathkernel.Ping(ctx, cfg.HostNS, vtep) }()
 	p.Out = probePorts(ctx, cfg, n, 0)
 	if !slices.ContainsFunc(p.Out, func(x doctor.Probe) bool { return x.Port == cfg.vxlan() }) {
 		p.Remark = "its data path cannot be probed, because this needs the ingress network with IPv4 on both nodes"
 	}
 	switch {
 	case len(doctor.Failed(p.Out)) < len(p.Out):
-	case len(n.Ingress) > 0 && keepsRefusing(ctx, cfg.HostNS, netip.AddrPortFrom(vtep, cfg.vxlan().Number)):
+	case len(n.Ingress) > 0 && !cfg.Checkup &&
+		keepsRefusing(ctx, cfg.HostNS, netip.AddrPortFrom(vtep, cfg.vxlan().Number)):
 		p.Err = "its host is there, but nothing listens on the data path port: is its daemon running?"
 	default:
-		if err := pathkernel.Ping(ctx, cfg.HostNS, vtep); err != nil {
+		if err := <-pinged; err != nil {
 			p.Err = reason(err)
 		}
 	}

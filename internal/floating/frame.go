@@ -25,6 +25,8 @@ const (
 	Announce
 	// Dismiss is an announcement to a single host. A node's kernel then stops answering for the address.
 	Dismiss
+	// Query is a Probe from the sender's own address. A host that is about to take the address sees no rival in it.
+	Query
 )
 
 // Frame is a message of ARP or NDP about a floating address.

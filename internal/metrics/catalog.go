@@ -45,6 +45,7 @@ const (
 	// Metrics of the leader.
 
 	ClusterNodes
+	Fault
 	ServiceTasksDesired
 	ServiceTasks
 	ServiceUpdatePaused
@@ -137,6 +138,8 @@ var Catalog = [...]Description{
 		"Time from the creation of a task until it runs, without its restart delay. Only the leader counts."},
 	ClusterNodes: {"swarmnet_cluster_nodes", "gauge", "role state availability",
 		"Nodes of the cluster."},
+	Fault: {"swarmnet_fault", "gauge", "kind name check",
+		"1 for each object and check with a fault, as swarmnet doctor names it. Absent if there is none."},
 	ServiceTasksDesired: {"swarmnet_service_tasks_desired", "gauge", "service",
 		"Tasks that should run."},
 	ServiceTasks: {"swarmnet_service_tasks", "gauge", "service state",

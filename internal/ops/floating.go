@@ -128,22 +128,10 @@ func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept 
 				a.Spec.Name, r.NodeName, holderTimeout)
 		default:
 			return r, fmt.Errorf("address %s has no holder after %s: %s",
-				a.Spec.Name, holderTimeout, FloatingProblem(a))
+				a.Spec.Name, holderTimeout, a.Problem())
 		}
 	}
 }
 
 // FloatingProblem returns what is wrong with a floating address, or "".
-func FloatingProblem(a swarmnet.FloatingAddress) string {
-	r, held := a.Holder()
-	if !held && len(a.Reports) == 0 {
-		return "no active node meets its constraints and has a link for it"
-	}
-	if !held {
-		r = a.Reports[len(a.Reports)-1]
-	}
-	if r.Problem == "" {
-		return ""
-	}
-	return r.NodeName + ": " + r.Problem
-}
+func FloatingProblem(a swarmnet.FloatingAddress) string { return a.Problem() }

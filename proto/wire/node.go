@@ -53,7 +53,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Balancer: text(n.Balancer), BalancerWhy: text(n.BalancerWhy), Routes: each(n.Routes, prefixTo),
 		FeatureLevel: n.FeatureLevel, Resources: resourcesTo(n.Resources), Controllers: words(n.Controllers),
 		Containerd: n.Containerd, LeastForPorts: n.LeastForPorts, LeastForVips: n.LeastForVIPs,
-		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey),
+		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey), Mac: macTo(n.MAC),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -77,6 +77,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		Resources:    resourcesFrom(m.GetResources()), Controllers: words(m.GetControllers()),
 		Containerd: m.GetContainerd(), LeastForPorts: m.GetLeastForPorts(), LeastForVIPs: m.GetLeastForVips(),
 		WireGuard: m.GetWireguard(), WireGuardPubKey: octets(m.GetWireguardPubKey()),
+		MAC: d.mac("description.mac", m.GetMac()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

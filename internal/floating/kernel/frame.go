@@ -43,6 +43,9 @@ func encode(f floating.Frame, link floating.Link) (out []byte, err error) {
 		out = append(out, 8, 6, 0, 1, 8, 0, 6, 4, 0, 1) // ARP: Ethernet, IPv4, their lengths, request
 		out = append(append(out, f.From[:]...), make([]byte, 4+6)...)
 		out = append(append(out, f.IP.AsSlice()...), note(f)...)
+		if f.Kind == floating.Query {
+			copy(out[arpSender:], OfFamily(link.Own, f.IP).AsSlice())
+		}
 	default:
 		out, err = solicitation(f, link)
 	}

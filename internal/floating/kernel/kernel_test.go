@@ -80,7 +80,7 @@ func (n node) apply(w floating.Want) (changes string) {
 func (n node) hears(want ...node) {
 	n.t.Helper()
 	testwait.Until(n.t, "answer from the right hosts", func() bool {
-		macs, err := n.Who(n.t.Context(), n.view(), n.link, ips)
+		macs, err := n.Who(n.t.Context(), n.view(), n.link, floating.Probe, ips)
 		lacks := func(o node) bool { return !slices.Contains(macs[ips[0]], o.link.MAC) }
 		return err == nil && len(macs[ips[0]]) == len(want) && len(macs[ips[1]]) == len(want) &&
 			!slices.ContainsFunc(want, lacks)

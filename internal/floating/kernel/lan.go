@@ -179,7 +179,7 @@ func (l *LAN) Close() {
 }
 
 // Who returns the MACs of the other hosts that answer for each address, in the order of their answers.
-func (h Host) Who(ctx context.Context, v View, link floating.Link, ips []netip.Addr,
+func (h Host) Who(ctx context.Context, v View, link floating.Link, by floating.Kind, ips []netip.Addr,
 ) (map[netip.Addr][]swarmnet.MAC, error) {
 	const probes, pause = 3, 100 * time.Millisecond
 	l := h.LAN()
@@ -190,7 +190,7 @@ func (h Host) Who(ctx context.Context, v View, link floating.Link, ips []netip.A
 	macs := map[netip.Addr][]swarmnet.MAC{}
 	for range probes {
 		for _, ip := range ips {
-			l.Send(link, []floating.Frame{{Kind: floating.Probe, IP: ip, From: link.MAC}})
+			l.Send(link, []floating.Frame{{Kind: by, IP: ip, From: link.MAC}})
 		}
 		select {
 		case <-ctx.Done():

@@ -29,7 +29,9 @@ type ExamineRequest struct {
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Answer at once, from the current state and the last probes. Old probes are repeated for later calls. The findings
 	// then quote no output of tasks. This is for callers that poll.
-	Cached        bool `protobuf:"varint,3,opt,name=cached,proto3" json:"cached,omitempty"`
+	Cached bool `protobuf:"varint,3,opt,name=cached,proto3" json:"cached,omitempty"`
+	// Check only the tasks of the service in `object`, and no hosts or paths. This takes three seconds at most.
+	OnlyTasks     bool `protobuf:"varint,4,opt,name=only_tasks,json=onlyTasks,proto3" json:"only_tasks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -81,6 +83,13 @@ func (x *ExamineRequest) GetKind() string {
 func (x *ExamineRequest) GetCached() bool {
 	if x != nil {
 		return x.Cached
+	}
+	return false
+}
+
+func (x *ExamineRequest) GetOnlyTasks() bool {
+	if x != nil {
+		return x.OnlyTasks
 	}
 	return false
 }
@@ -298,11 +307,13 @@ var File_swarmnet_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"\x1bswarmnet/v1/diagnosis.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\"T\n" +
+	"\x1bswarmnet/v1/diagnosis.proto\x12\vswarmnet.v1\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\"s\n" +
 	"\x0eExamineRequest\x12\x16\n" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
-	"\x06cached\x18\x03 \x01(\bR\x06cached\"6\n" +
+	"\x06cached\x18\x03 \x01(\bR\x06cached\x12\x1d\n" +
+	"\n" +
+	"only_tasks\x18\x04 \x01(\bR\tonlyTasks\"6\n" +
 	"\x10TraceTaskRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\";\n" +

@@ -1240,6 +1240,7 @@ type Question struct {
 	//	*Question_Floating
 	//	*Question_Flows
 	//	*Question_Capture
+	//	*Question_Checkup
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1370,6 +1371,15 @@ func (x *Question) GetCapture() *CaptureQuestion {
 	return nil
 }
 
+func (x *Question) GetCheckup() *CheckupQuestion {
+	if x != nil {
+		if x, ok := x.What.(*Question_Checkup); ok {
+			return x.Checkup
+		}
+	}
+	return nil
+}
+
 type isQuestion_What interface {
 	isQuestion_What()
 }
@@ -1419,6 +1429,11 @@ type Question_Capture struct {
 	Capture *CaptureQuestion `protobuf:"bytes,12,opt,name=capture,proto3,oneof"`
 }
 
+type Question_Checkup struct {
+	// Requests the observations for `swarmnet doctor`.
+	Checkup *CheckupQuestion `protobuf:"bytes,13,opt,name=checkup,proto3,oneof"`
+}
+
 func (*Question_Diff) isQuestion_What() {}
 
 func (*Question_Logs) isQuestion_What() {}
@@ -1436,6 +1451,8 @@ func (*Question_Floating) isQuestion_What() {}
 func (*Question_Flows) isQuestion_What() {}
 
 func (*Question_Capture) isQuestion_What() {}
+
+func (*Question_Checkup) isQuestion_What() {}
 
 type DriftQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1717,6 +1734,7 @@ type Answer struct {
 	//	*Answer_Floating
 	//	*Answer_Flows
 	//	*Answer_Capture
+	//	*Answer_Checkup
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1856,6 +1874,15 @@ func (x *Answer) GetCapture() *CaptureAnswer {
 	return nil
 }
 
+func (x *Answer) GetCheckup() *Checkup {
+	if x != nil {
+		if x, ok := x.What.(*Answer_Checkup); ok {
+			return x.Checkup
+		}
+	}
+	return nil
+}
+
 type isAnswer_What interface {
 	isAnswer_What()
 }
@@ -1902,6 +1929,10 @@ type Answer_Capture struct {
 	Capture *CaptureAnswer `protobuf:"bytes,12,opt,name=capture,proto3,oneof"`
 }
 
+type Answer_Checkup struct {
+	Checkup *Checkup `protobuf:"bytes,13,opt,name=checkup,proto3,oneof"`
+}
+
 func (*Answer_Diff) isAnswer_What() {}
 
 func (*Answer_Error) isAnswer_What() {}
@@ -1921,6 +1952,8 @@ func (*Answer_Floating) isAnswer_What() {}
 func (*Answer_Flows) isAnswer_What() {}
 
 func (*Answer_Capture) isAnswer_What() {}
+
+func (*Answer_Checkup) isAnswer_What() {}
 
 type ProbeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2595,7 +2628,7 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"=\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/checkup.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"=\n" +
 	"\x10ReportUseRequest\x12)\n" +
 	"\x03use\x18\x01 \x01(\v2\x17.swarmnet.v1.AddressUseR\x03use\"+\n" +
 	"\x11ReportUseResponse\x12\x16\n" +
@@ -2661,7 +2694,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestionB\t\n" +
-	"\amessage\"\xcd\x03\n" +
+	"\amessage\"\x87\x04\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
@@ -2674,7 +2707,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\bfloating\x18\n" +
 	" \x01(\v2\x19.swarmnet.v1.FloatingSpecH\x00R\bfloating\x122\n" +
 	"\x05flows\x18\v \x01(\v2\x1a.swarmnet.v1.FlowsQuestionH\x00R\x05flows\x128\n" +
-	"\acapture\x18\f \x01(\v2\x1c.swarmnet.v1.CaptureQuestionH\x00R\acaptureB\x06\n" +
+	"\acapture\x18\f \x01(\v2\x1c.swarmnet.v1.CaptureQuestionH\x00R\acapture\x128\n" +
+	"\acheckup\x18\r \x01(\v2\x1c.swarmnet.v1.CheckupQuestionH\x00R\acheckupB\x06\n" +
 	"\x04what\"W\n" +
 	"\rDriftQuestion\x12\x12\n" +
 	"\x04wait\x18\x01 \x01(\bR\x04wait\x122\n" +
@@ -2694,7 +2728,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xf0\x03\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xa2\x04\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
@@ -2708,7 +2742,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\bfloating\x18\n" +
 	" \x01(\v2\x1b.swarmnet.v1.FloatingAnswerH\x00R\bfloating\x120\n" +
 	"\x05flows\x18\v \x01(\v2\x18.swarmnet.v1.FlowsAnswerH\x00R\x05flows\x126\n" +
-	"\acapture\x18\f \x01(\v2\x1a.swarmnet.v1.CaptureAnswerH\x00R\acaptureB\x06\n" +
+	"\acapture\x18\f \x01(\v2\x1a.swarmnet.v1.CaptureAnswerH\x00R\acapture\x120\n" +
+	"\acheckup\x18\r \x01(\v2\x14.swarmnet.v1.CheckupH\x00R\acheckupB\x06\n" +
 	"\x04what\"\x9d\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
@@ -2830,20 +2865,22 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*FloatingSpec)(nil),          // 44: swarmnet.v1.FloatingSpec
 	(*FlowsQuestion)(nil),         // 45: swarmnet.v1.FlowsQuestion
 	(*CaptureQuestion)(nil),       // 46: swarmnet.v1.CaptureQuestion
-	(*timestamppb.Timestamp)(nil), // 47: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 48: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 49: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 50: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 51: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 52: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 53: swarmnet.v1.CaptureAnswer
-	(*durationpb.Duration)(nil),   // 54: google.protobuf.Duration
-	(*ClusterView)(nil),           // 55: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 56: swarmnet.v1.Node
-	(*Service)(nil),               // 57: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 58: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 59: swarmnet.v1.Task
-	(*Secret)(nil),                // 60: swarmnet.v1.Secret
+	(*CheckupQuestion)(nil),       // 47: swarmnet.v1.CheckupQuestion
+	(*timestamppb.Timestamp)(nil), // 48: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 49: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 50: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 51: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 52: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 53: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 54: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 55: swarmnet.v1.Checkup
+	(*durationpb.Duration)(nil),   // 56: google.protobuf.Duration
+	(*ClusterView)(nil),           // 57: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 58: swarmnet.v1.Node
+	(*Service)(nil),               // 59: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 60: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 61: swarmnet.v1.Task
+	(*Secret)(nil),                // 62: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	34, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
@@ -2876,51 +2913,53 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	44, // 27: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
 	45, // 28: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
 	46, // 29: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
-	47, // 30: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	19, // 31: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	47, // 32: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	48, // 33: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	47, // 34: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	49, // 35: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	23, // 36: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	26, // 37: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	50, // 38: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	51, // 39: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	10, // 40: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	52, // 41: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	53, // 42: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	28, // 43: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	28, // 44: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	29, // 45: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	27, // 46: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	54, // 47: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	55, // 48: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	56, // 49: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	36, // 50: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	57, // 51: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	58, // 52: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	59, // 53: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	60, // 54: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	32, // 55: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	8,  // 56: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	2,  // 57: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	3,  // 58: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	6,  // 59: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	0,  // 60: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	25, // 61: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	21, // 62: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	18, // 63: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	5,  // 64: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	4,  // 65: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	7,  // 66: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	1,  // 67: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	26, // 68: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	24, // 69: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	63, // [63:70] is the sub-list for method output_type
-	56, // [56:63] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	47, // 30: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
+	48, // 31: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	19, // 32: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	48, // 33: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	49, // 34: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	48, // 35: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	50, // 36: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	23, // 37: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	26, // 38: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	51, // 39: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	52, // 40: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	10, // 41: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	53, // 42: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	54, // 43: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	55, // 44: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	28, // 45: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	28, // 46: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	29, // 47: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	27, // 48: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	56, // 49: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	57, // 50: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	58, // 51: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	36, // 52: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	59, // 53: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	60, // 54: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	61, // 55: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	62, // 56: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	32, // 57: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	8,  // 58: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	2,  // 59: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	3,  // 60: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	6,  // 61: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	0,  // 62: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	25, // 63: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	21, // 64: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	18, // 65: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	5,  // 66: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	4,  // 67: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	7,  // 68: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	1,  // 69: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	26, // 70: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	24, // 71: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	65, // [65:72] is the sub-list for method output_type
+	58, // [58:65] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -2930,6 +2969,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_capture_proto_init()
+	file_swarmnet_v1_checkup_proto_init()
 	file_swarmnet_v1_command_proto_init()
 	file_swarmnet_v1_diagnosis_proto_init()
 	file_swarmnet_v1_flows_proto_init()
@@ -2963,6 +3003,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Floating)(nil),
 		(*Question_Flows)(nil),
 		(*Question_Capture)(nil),
+		(*Question_Checkup)(nil),
 	}
 	file_swarmnet_v1_dispatcher_proto_msgTypes[24].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
@@ -2975,6 +3016,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Answer_Floating)(nil),
 		(*Answer_Flows)(nil),
 		(*Answer_Capture)(nil),
+		(*Answer_Checkup)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -157,7 +157,9 @@ type Finding struct {
 	// Id of the object.
 	Id string `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`
 	// Name of the object.
-	Name          string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
+	// Last line of output of a task that has failed. The role read-only does not get it.
+	Output        string `protobuf:"bytes,8,opt,name=output,proto3" json:"output,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,12 +243,21 @@ func (x *Finding) GetName() string {
 	return ""
 }
 
+func (x *Finding) GetOutput() string {
+	if x != nil {
+		return x.Output
+	}
+	return ""
+}
+
 type TraceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Reference to a sandbox or task of this node.
+	// Reference to a sandbox or task of this node. On a manager, it may be on any node.
 	From string `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
 	// Destination: NAME[:PORT], ADDRESS[:PORT], or :PORT for a published port.
-	To            string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	To string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// Explanation for the case that the node does not know the name in `to`. Only managers set it.
+	IfUnknown     string `protobuf:"bytes,3,opt,name=if_unknown,json=ifUnknown,proto3" json:"if_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,6 +302,13 @@ func (x *TraceRequest) GetFrom() string {
 func (x *TraceRequest) GetTo() string {
 	if x != nil {
 		return x.To
+	}
+	return ""
+}
+
+func (x *TraceRequest) GetIfUnknown() string {
+	if x != nil {
+		return x.IfUnknown
 	}
 	return ""
 }
@@ -3129,7 +3147,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\vDiffRequest\"\x0f\n" +
 	"\rDoctorRequest\"B\n" +
 	"\x0eDoctorResponse\x120\n" +
-	"\bfindings\x18\x01 \x03(\v2\x14.swarmnet.v1.FindingR\bfindings\"\x9b\x01\n" +
+	"\bfindings\x18\x01 \x03(\v2\x14.swarmnet.v1.FindingR\bfindings\"\xb9\x01\n" +
 	"\aFinding\x12\x14\n" +
 	"\x05check\x18\x01 \x01(\tR\x05check\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x14\n" +
@@ -3137,10 +3155,13 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04cure\x18\x04 \x01(\tR\x04cure\x12\x12\n" +
 	"\x04kind\x18\x05 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x06 \x01(\tR\x02id\x12\x12\n" +
-	"\x04name\x18\a \x01(\tR\x04name\"2\n" +
+	"\x04name\x18\a \x01(\tR\x04name\x12\x1c\n" +
+	"\x06output\x18\b \x01(\tB\x04ص\x18\x01R\x06output\"Q\n" +
 	"\fTraceRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\tR\x02to\"a\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1d\n" +
+	"\n" +
+	"if_unknown\x18\x03 \x01(\tR\tifUnknown\"a\n" +
 	"\tTraceStep\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x14\n" +

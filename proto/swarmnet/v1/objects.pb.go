@@ -1604,7 +1604,9 @@ type NodeDescription struct {
 	// The node can balance published ports by least connections.
 	LeastForPorts bool `protobuf:"varint,21,opt,name=least_for_ports,json=leastForPorts,proto3" json:"least_for_ports,omitempty"`
 	// The node can balance virtual addresses by least connections.
-	LeastForVips  bool `protobuf:"varint,22,opt,name=least_for_vips,json=leastForVips,proto3" json:"least_for_vips,omitempty"`
+	LeastForVips bool `protobuf:"varint,22,opt,name=least_for_vips,json=leastForVips,proto3" json:"least_for_vips,omitempty"`
+	// MAC address of the interface with the data path address. Empty: it has none.
+	Mac           []byte `protobuf:"bytes,23,opt,name=mac,proto3" json:"mac,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1791,6 +1793,13 @@ func (x *NodeDescription) GetLeastForVips() bool {
 		return x.LeastForVips
 	}
 	return false
+}
+
+func (x *NodeDescription) GetMac() []byte {
+	if x != nil {
+		return x.Mac
+	}
+	return nil
 }
 
 // NodeStatus is the liveness of a node.
@@ -8130,7 +8139,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x06\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -8157,7 +8166,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\twireguard\x18\x13 \x01(\tB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\twireguard\x124\n" +
 	"\x11wireguard_pub_key\x18\x14 \x01(\fB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x0fwireguardPubKey\x120\n" +
 	"\x0fleast_for_ports\x18\x15 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\rleastForPorts\x12.\n" +
-	"\x0eleast_for_vips\x18\x16 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\fleastForVips\"\x95\x02\n" +
+	"\x0eleast_for_vips\x18\x16 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\fleastForVips\x12\x1a\n" +
+	"\x03mac\x18\x17 \x01(\fB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\x03mac\"\x95\x02\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +

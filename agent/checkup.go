@@ -1,0 +1,123 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/hostport"
+	"github.com/swarmnet/swarmnet/internal/pulse"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// otherSockets limits the reported sockets of a task, for each protocol, besides those of published ports.
+const otherSockets = 8
+
+// CheckTasks returns the sockets and the dead name servers of the running tasks of a service, or of all services.
+func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []*pb.CheckedTask) {
+	set := a.Assigned()
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	for id, t := range set.Tasks {
+		if t.In() == "" || only != "" && t.In() != only || swarmnet.OnHost(t.Networks) || ctx.Err() != nil {
+			continue
+		}
+		w := a.parts.executor.Status(id)
+		if w.Phase != executor.Running {
+			continue
+		}
+		sockets, ok := taskSockets(w.PID, slices.Concat(t.Ports, set.Services[t.In()].Ports))
+		if !ok {
+			continue
+		}
+		checked := &pb.CheckedTask{Id: string(id), Sockets: sockets}
+		if out = append(out, checked); len(t.Spec.DNS.Servers) == 0 {
+			continue
+		}
+		probes.Go(func() {
+			if servers := a.parts.resolver.Probe(ctx, id); servers.Alive == nil {
+				for _, addr := range servers.Dead {
+					checked.DeadNameServers = append(checked.DeadNameServers, addr.String())
+				}
+			}
+		})
+	}
+	return out
+}
+
+// taskSockets returns the sockets of a process's sandbox without those of the resolver. ok is false if it has ended.
+func taskSockets(pid int, ports []swarmnet.PortSpec) (out []*pb.TaskSocket, ok bool) {
+	for _, protocol := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP} {
+		bound, ok := hostport.Listeners(pid, protocol)
+		if !ok {
+			return nil, false
+		}
+		others := 0
+		for _, at := range bound {
+			published := slices.ContainsFunc(ports, func(p swarmnet.PortSpec) bool { return p.Target == at.Port() })
+			if at.Addr() == dns.Address || !published && others == otherSockets {
+				continue
+			}
+			if out = append(out, &pb.TaskSocket{Protocol: protocol.String(), Addr: at.String()}); !published {
+				others++
+			}
+		}
+	}
+	return out, true
+}
+
+// NameServers probes the name servers of the host.
+func (a *Agent) NameServers(ctx context.Context) doctor.NameServers {
+	return a.parts.resolver.Probe(ctx, "")
+}
+
+// Unreached returns the nodes to which the regular checks have found the data path broken.
+func (a *Agent) Unreached() (nodes []swarmnet.NodeID) {
+	for way := range maps.Keys(a.reach.losses()) {
+		nodes = append(nodes, way.Node)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// complainEvery is the interval at which a node without a session looks for the cause.
+const complainEvery = 4 * time.Second
+
+// complain publishes by gossip why the node has no session, until ctx ends.
+func (a *Agent) complain(ctx context.Context) error {
+	var told *pb.Finding
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pulse.In(complainEvery)):
+		}
+		var why *pb.Finding
+		if a.session.Read().Manager == "" {
+			why = a.cfg.WhyNoSession(ctx)
+		}
+		if value, err := proto.Marshal(why); err == nil && !proto.Equal(why, told) {
+			a.parts.gossip.SetComplaint(value)
+			told = why
+		}
+	}
+}
+
+// Complaints returns why nodes have no session, by their id, as far as they tell it by gossip.
+func (a *Agent) Complaints() map[string]*pb.Finding {
+	out := map[string]*pb.Finding{}
+	for id, value := range a.parts.gossip.Complaints() {
+		if why := new(pb.Finding); proto.Unmarshal(value, why) == nil {
+			out[string(id)] = why
+		}
+	}
+	return out
+}

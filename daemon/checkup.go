@@ -1,0 +1,177 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	look "github.com/swarmnet/swarmnet/doctor/kernel"
+	"github.com/swarmnet/swarmnet/firewall"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// checkupTime limits a checkup. The manager waits a little longer.
+	checkupTime = 5500 * time.Millisecond
+	// checkupPeers is the number of following nodes that a node probes, and the most of those that it does not reach.
+	checkupPeers = 3
+	// mostClaimed limits the addresses for which a manager's node asks its LAN. Other nodes ask for that of the next.
+	mostClaimed = 64
+)
+
+// answerCheckup observes this node for a manager that examines the cluster.
+func (d *daemon) answerCheckup(ctx context.Context, q *pb.CheckupQuestion) (*pb.Checkup, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkupTime)
+	defer cancel()
+	a, err := d.awaitAgent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.Checkup{}
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { out.Tasks = a.CheckTasks(ctx, swarmnet.ServiceID(q.GetService())) })
+	if q.GetService() != "" {
+		return out, nil
+	}
+	defer d.probing.Add(-1)
+	if d.probing.Add(1) > mostProbing {
+		return nil, errors.New("it is busy with other checkups")
+	}
+	running := (&localServer{d: d}).runningFacts()
+	running.checkup = q
+	f, more := observeHost(ctx, d.cfg, "", running)
+	out.Paths, out.Rules, out.Macs = checkedPaths(f), portRules(f), hostMACs()
+	if q.GetOwn() {
+		out.Complaints = a.Complaints()
+	}
+	for _, x := range slices.Concat(doctor.Examine(ofHostAlone(f, q.GetOwn())), more, d.auditFindings()) {
+		ofPaths := slices.Contains([]string{"node", "node-ports", "path-mtu", "data-path"}, x.Check)
+		if ofPaths && x.Verdict == doctor.Wrong || !q.GetVerbose() && (ofPaths || x.Verdict == doctor.OK) {
+			continue
+		}
+		out.Findings = append(out.Findings, findingToProto(x))
+	}
+	return out, nil
+}
+
+// ofHostAlone removes the facts that the manager judges itself. Only the manager's own node keeps those of the cluster.
+func ofHostAlone(f doctor.Facts, own bool) doctor.Facts {
+	f.Others, f.CutOff, f.Rooms, f.Objects.Waiting, f.Encryption.Unable = nil, nil, nil, nil, nil
+	f.Managers = slices.DeleteFunc(slices.Clone(f.Managers), func(p doctor.Path) bool { return p.Err != "" })
+	if !own {
+		f.Clashes, f.Networks, f.Capacity.Ingress = nil, 0, doctor.Use{}
+		f.Objects.Names = map[string][]string{"sandboxes": f.Objects.Names["sandboxes"]}
+		if f.Cert != nil {
+			f.Cert.RootNotAfter = time.Time{}
+		}
+	}
+	return f
+}
+
+// forCheckup limits the probes of sight to this node's share.
+func forCheckup(sight look.Config, q *pb.CheckupQuestion, unreached []swarmnet.NodeID) look.Config {
+	sight.Checkup, sight.Light = true, !q.GetVerbose()
+	peers := fewPeers(sight.Self.ID, sight.Nodes, unreached)
+	if sight.Claimed = slices.Clone(peers[:min(len(peers), 1)]); !q.GetOwn() {
+		sight.Nodes = peers
+		return sight
+	}
+	absentFirst := slices.SortedStableFunc(slices.Values(sight.Nodes),
+		func(a, b swarmnet.Node) int { return cmp.Compare(b.Status.State, a.Status.State) })
+	sight.Claimed = append(sight.Claimed, absentFirst[:min(len(absentFirst), mostClaimed)]...)
+	return sight
+}
+
+// fewPeers chooses the nodes that a checkup probes: the managers, the next ones by id, and some that are not reached.
+// So each node is probed by several others, and the work grows only with the number of nodes.
+func fewPeers(self swarmnet.NodeID, nodes []swarmnet.Node, unreached []swarmnet.NodeID) (out []swarmnet.Node) {
+	ready := slices.DeleteFunc(slices.Clone(nodes),
+		func(n swarmnet.Node) bool { return n.Status.State != swarmnet.NodeReady })
+	slices.SortFunc(ready, func(a, b swarmnet.Node) int { return cmp.Compare(a.ID, b.ID) })
+	next := max(0, slices.IndexFunc(ready, func(n swarmnet.Node) bool { return n.ID > self }))
+	unreached = unreached[:min(len(unreached), checkupPeers)]
+	for i, n := range slices.Concat(ready[next:], ready[:next]) {
+		if i < checkupPeers || n.Spec.Role == swarmnet.RoleManager || slices.Contains(unreached, n.ID) {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+func checkedPaths(f doctor.Facts) (out []*pb.CheckedPath) {
+	for _, p := range f.Nodes {
+		m := &pb.CheckedPath{Node: string(p.Node), Silent: p.Err != ""}
+		for _, probe := range p.Out {
+			m.Ports = append(m.Ports, checkedPort(probe.Port, probe.Err))
+			m.Silent = m.Silent && probe.Err != doctor.Refused
+		}
+		for _, mac := range p.MACs {
+			m.Macs = append(m.Macs, mac.String())
+		}
+		if p.Arrives < p.Route {
+			m.Narrow = findingToProto(f.Narrow(p))
+		}
+		out = append(out, m)
+	}
+	return out
+}
+
+func checkedPort(p firewall.Port, err string) *pb.CheckedPort {
+	return &pb.CheckedPort{Number: uint32(p.Number), Protocol: p.Protocol, Purpose: p.For, Error: printable(err)}
+}
+
+// portRules returns the rules that may drop packets to the node's ports, or its probes that have failed.
+func portRules(f doctor.Facts) (out []*pb.PortRule) {
+	add := func(blocks []firewall.Block, outgoing bool) {
+		for _, b := range blocks {
+			out = append(out, &pb.PortRule{Port: checkedPort(b.Ports[0], ""), Outgoing: outgoing,
+				Cause: printable(b.Cause), Cure: printable(b.Cure), Certain: b.Certain})
+		}
+	}
+	for _, p := range f.Ports {
+		add(f.BlocksIn([]firewall.Port{p}), false)
+	}
+	seen := map[firewall.Port]bool{}
+	for _, n := range f.Nodes {
+		for _, p := range doctor.Failed(n.Out) {
+			if !seen[p] {
+				seen[p] = true
+				add(f.BlocksOut([]firewall.Port{p}), true)
+			}
+		}
+	}
+	return out
+}
+
+func hostMACs() (macs []string) {
+	links, _ := net.Interfaces() // without them, the manager still knows the MAC of the data path
+	for _, l := range links {
+		if len(l.HardwareAddr) > 0 {
+			macs = append(macs, l.HardwareAddr.String())
+		}
+	}
+	return macs
+}
+
+// whyNoSession returns the fault of this host that keeps it from the managers, or nil if the cause is elsewhere.
+func (m *member) whyNoSession(ctx context.Context) *pb.Finding {
+	f := look.ObserveManagers(ctx, look.Config{VTEP: m.local.VTEP, Managers: m.managers()})
+	f.Cert = certificate(filepath.Join(m.d.cfg.DataDir, "identity"))
+	why, found := doctor.WhyNoSession(f)
+	if !found {
+		return nil
+	}
+	return findingToProto(why)
+}
+
+func findingToProto(f doctor.Finding) *pb.Finding {
+	return &pb.Finding{Check: f.Check, Verdict: string(f.Verdict), Found: printable(f.Found), Cure: printable(f.Cure)}
+}

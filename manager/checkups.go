@@ -1,0 +1,161 @@
+package manager
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/findings"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// Nodes are only probed on request. For callers that poll, a round of checkups is repeated at these intervals.
+const (
+	pollInterval   = 15 * time.Second
+	scrapeInterval = time.Minute
+	// If nodes or services have changed, it is repeated after this part of the interval.
+	afterChange = 8
+	// nodesPerInterval is the size of a cluster from which the intervals grow with it.
+	nodesPerInterval = 100
+	// roundExpiry is the number of intervals after which a round is too old to be shown.
+	roundExpiry = 10
+)
+
+// checkups has the last round of checkups of all nodes.
+type checkups struct {
+	wanted chan struct{} // wakes repeatCheckups
+
+	mu    sync.Mutex
+	last  findings.Round
+	ended time.Time
+}
+
+// lastRound returns the last round at once. If it is older than about interval, the next one begins.
+func (m *Manager) lastRound(interval time.Duration) findings.Round {
+	c, v := &m.checkups, m.View()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	interval *= time.Duration(1 + v.NodeCount()/nodesPerInterval)
+	age := time.Since(c.ended)
+	if age > interval || age > interval/afterChange && differ(c.last.View, v) {
+		select {
+		case c.wanted <- struct{}{}:
+		default: // a round is under way
+		}
+	}
+	if age > roundExpiry*interval {
+		return findings.Round{}
+	}
+	return c.last
+}
+
+// differ reports whether checkups may have other results in the state b than in a. New tasks do not count, because a
+// crash loop makes them all the time.
+func differ(a, b *state.State) bool {
+	for n := range b.Shared().Nodes() {
+		old := a.Shared().Node(n.ID)
+		if old == nil || old.Status.State != n.Status.State || old.Epoch != n.Epoch ||
+			!slices.Equal(old.Failures, n.Failures) || !slices.Equal(old.Degraded, n.Degraded) {
+			return true
+		}
+	}
+	for s := range b.Services() {
+		if old, _ := a.Service(s.ID); old.Meta.Updated != s.Meta.Updated {
+			return true
+		}
+	}
+	for f := range b.FloatingAddresses() {
+		if old, _ := a.FloatingAddress(f.ID); old.Meta.Updated != f.Meta.Updated {
+			return true
+		}
+	}
+	return false
+}
+
+// repeatCheckups runs the rounds that lastRound asks for, until ctx ends.
+func (m *Manager) repeatCheckups(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.checkups.wanted:
+		}
+		m.checkNodes(ctx, time.Now(), "")
+	}
+}
+
+// checkNodes asks all nodes for a checkup, and keeps the round. The node verbose also reports the checks that pass.
+func (m *Manager) checkNodes(ctx context.Context, began time.Time, verbose swarmnet.NodeID) findings.Round {
+	round := m.askForCheckups(ctx, began.Add(examineTimeout), func(id swarmnet.NodeID) *pb.CheckupQuestion {
+		return &pb.CheckupQuestion{Verbose: id == verbose, Own: id == m.cfg.Identity.NodeID()}
+	})
+	if c := &m.checkups; ctx.Err() == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.last, c.ended = round, time.Now()
+	}
+	return round
+}
+
+// checkTasks asks the nodes with running tasks of a service about these.
+func (m *Manager) checkTasks(ctx context.Context, began time.Time, id swarmnet.ServiceID) findings.Round {
+	questions := map[swarmnet.NodeID]*pb.CheckupQuestion{}
+	for t := range m.View().Shared().TasksByService(id) {
+		if t.Status.State == swarmnet.TaskRunning && m.Leaderless() == 0 {
+			questions[t.Node] = &pb.CheckupQuestion{Service: string(id)}
+		}
+	}
+	return m.askForCheckups(ctx, began.Add(tasksTimeout),
+		func(id swarmnet.NodeID) *pb.CheckupQuestion { return questions[id] })
+}
+
+// askForCheckups asks each node for which there is a question. It asks its own node without a session, because there
+// may be none without a quorum.
+func (m *Manager) askForCheckups(ctx context.Context, until time.Time,
+	questionFor func(swarmnet.NodeID) *pb.CheckupQuestion,
+) findings.Round {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	ask, done := m.askNodes()
+	defer done()
+	round := findings.Round{
+		View: m.View(), Checkups: map[swarmnet.NodeID]*pb.Checkup{}, Errors: map[swarmnet.NodeID]string{},
+	}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for n := range round.View.Nodes() {
+		q, own := questionFor(n.ID), n.ID == m.cfg.Identity.NodeID() && m.cfg.Checkup != nil
+		if q == nil || !own && n.Status.State != swarmnet.NodeReady {
+			continue
+		}
+		asking.Go(func() {
+			var checkup *pb.Checkup
+			var err error
+			if own {
+				checkup, err = m.cfg.Checkup(ctx, q)
+			} else {
+				var a *pb.Answer
+				a, err = ask(ctx, n, &pb.Question{What: &pb.Question_Checkup{Checkup: q}})
+				checkup = a.GetCheckup()
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case status.Code(err) == codes.DeadlineExceeded:
+				round.Errors[n.ID] = "it has not answered in time"
+			case err != nil:
+				round.Errors[n.ID] = status.Convert(err).Message()
+			case checkup != nil:
+				round.Checkups[n.ID] = checkup
+			}
+		})
+	}
+	asking.Wait()
+	return round
+}

@@ -1,0 +1,127 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/firewall"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// ownPath returns the probes of a node by this manager's node. It returns nil if the node has come back since.
+func (in Input) ownPath(id swarmnet.NodeID) *pb.CheckedPath {
+	if n := in.View.Shared().Node(id); n == nil || ready(n) && !in.unchanged(id) {
+		return nil
+	}
+	for _, p := range in.Round.Checkups[in.Self].GetPaths() {
+		if p.GetNode() == string(id) {
+			return p
+		}
+	}
+	return nil
+}
+
+// portFor returns the probe of one port, or nil.
+func portFor(p *pb.CheckedPath, purpose, protocol string) *pb.CheckedPort {
+	for _, port := range p.GetPorts() {
+		if port.GetPurpose() == purpose && port.GetProtocol() == protocol {
+			return port
+		}
+	}
+	return nil
+}
+
+func answered(p *pb.CheckedPort) bool { return p != nil && p.GetError() == "" }
+
+// hangs reports whether a node's kernel accepts connections for a daemon that answers nothing.
+func hangs(p *pb.CheckedPath) bool {
+	return answered(portFor(p, doctor.ForGossip, "tcp")) && portFor(p, doctor.ForGossip, "udp").GetError() != ""
+}
+
+// absent reports whether a node takes no part in the cluster. Probes notice that before the managers do.
+func (in Input) absent(n swarmnet.Node) bool {
+	if !ready(&n) && (!in.NoQuorum || n.ID != in.Self) || in.missingVoter(n.ID) {
+		return true
+	}
+	if in.Round.Checkups[n.ID] != nil {
+		return false
+	}
+	p := in.ownPath(n.ID)
+	return p.GetSilent() || portFor(p, doctor.ForGossip, "tcp").GetError() == doctor.Refused
+}
+
+// whyAbsent returns the finding for an absent node. That is no fault if it is a drained worker, or is about to join.
+func (in Input) whyAbsent(n swarmnet.Node) Finding {
+	if n.Status.State == swarmnet.NodeUnknown && in.Now.Sub(n.Meta.CreatedAt) < time.Minute {
+		return NodeObject(n).note("node", n.Name()+" is joining", "")
+	}
+	f := Finding{Object: NodeObject(n), Finding: in.causeOfAbsence(n)}
+	condition := "is " + n.Status.State.String()
+	switch {
+	case ready(&n):
+		condition = "is missing"
+	case n.Status.State == swarmnet.NodeUnknown:
+		condition = "has never had a session"
+	}
+	f.Check, f.Verdict, f.Found = "node", doctor.Wrong, fmt.Sprintf("%s %s: %s", nameAndAddr(n), condition, f.Found)
+	if n.Spec.Availability == swarmnet.AvailabilityDrain && n.Spec.Role == swarmnet.RoleWorker {
+		f.Verdict = doctor.Note
+	}
+	return f
+}
+
+func nameAndAddr(n swarmnet.Node) string {
+	if !n.Description.VTEP.IsValid() {
+		return n.Name()
+	}
+	return fmt.Sprintf("%s (%s)", n.Name(), n.Description.VTEP)
+}
+
+func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
+	p, there := in.ownPath(n.ID), "on "+n.Name()+": "
+	gossip, api := portFor(p, doctor.ForGossip, "tcp"), portFor(p, doctor.ForAPI, "tcp")
+	cause := func(found, cure string) doctor.Finding { return doctor.Finding{Found: found, Cure: cure} }
+	switch {
+	case p.GetSilent():
+		return cause("its host answers no packet", in.bringBack(n))
+	case gossip.GetError() == doctor.Refused:
+		return cause("its host answers, but its daemon does not run", there+"`systemctl start swarmnet`")
+	case gossip == nil || !in.unchanged(n.ID):
+		return cause(cmp.Or(n.Status.Message, "it has no session with a manager"), in.bringBack(n))
+	case !answered(gossip):
+		return cause("its host answers, but not on "+portName(gossip), there+"`swarmnet doctor` names the rule")
+	case hangs(p):
+		return cause("its daemon has its ports open, but does not answer", there+"`systemctl restart swarmnet`")
+	case in.NoQuorum && api.GetError() == doctor.Refused:
+		return cause("its daemon runs, but its manager does not",
+			there+"`swarmnet cluster unlock` if it is locked; otherwise `swarmnet doctor` names the cause")
+	}
+	self, _ := in.View.Node(in.Self)
+	port := self.Description.APIAddr[strings.LastIndexByte(self.Description.APIAddr, ':')+1:] + "/tcp"
+	found := "its daemon runs, but has no session with the managers on " + port
+	if why := in.Round.Checkups[in.Self].GetComplaints()[string(n.ID)]; why != nil {
+		return cause(found+": "+why.GetFound(), there+why.GetCure())
+	}
+	var blocks []firewall.Block
+	for m := range in.View.Shared().Nodes() {
+		blocks = append(blocks, in.rules(m.ID, &pb.CheckedPort{Purpose: doctor.ForAPI, Protocol: "tcp"}, false)...)
+	}
+	return doctor.Explained(cause(found, "open "+port+" from "+n.Name()+" to the managers, "+
+		"also in a cloud's security groups; if it is open, the daemon's log there has the cause"), blocks)
+}
+
+// bringBack returns the cure for a node of which nothing is heard.
+func (in Input) bringBack(n swarmnet.Node) string {
+	cure, remove := "see that the node is up and connected", command("swarmnet", "node", "rm", "--force", n.Name())
+	if in.NoQuorum {
+		return cure
+	}
+	if n.Spec.Role == swarmnet.RoleManager {
+		remove = command("swarmnet", "node", "demote", n.Name()) + " and " + remove
+	}
+	return cure + "; if it is lost for good, " + remove
+}

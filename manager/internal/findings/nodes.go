@@ -1,0 +1,161 @@
+package findings
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// nodes returns the findings of all nodes, and those that their checkups have about other objects.
+func (in Input) nodes() (out []Finding) {
+	foreign := in.foreignMACs()
+	away := map[swarmnet.NodeID]bool{} // a failed probe from or to such a node says nothing new
+	for n := range in.View.Nodes() {
+		if macs := foreign[n.ID]; macs != nil {
+			out, away[n.ID] = append(out, addressTaken(n, macs)), true
+		} else if in.absent(n) {
+			out, away[n.ID] = append(out, in.whyAbsent(n)), true
+		}
+	}
+	probes := in.probes(away)
+	paths := slices.Concat(in.closedPorts(probes), in.narrowPaths(probes))
+	if paths == nil && !in.NoQuorum {
+		paths = in.reportedPaths(away)
+	}
+	out = append(out, paths...)
+	faulty := slices.Clone(out)
+	for n := range in.View.Nodes() {
+		if n.ID == in.Self || !away[n.ID] {
+			out = append(out, in.ofHost(n)...)
+		}
+	}
+	return slices.DeleteFunc(out, func(f Finding) bool { // that a faulty node answers some probes would mislead
+		return f.Check == "node" && f.Verdict == doctor.OK &&
+			slices.ContainsFunc(faulty, func(g Finding) bool { return strings.HasPrefix(f.Found, g.Name+" (") })
+	})
+}
+
+// ofHost returns the findings of a node's checkup, and those for the failures that it has reported to the managers.
+func (in Input) ofHost(n swarmnet.Node) (out []Finding) {
+	var all []doctor.Finding
+	for _, f := range in.Round.Checkups[n.ID].GetFindings() {
+		all = append(all, fromProto(f))
+	}
+	if !in.NoQuorum {
+		for _, f := range in.reported(n) {
+			same := func(g doctor.Finding) bool { return g.Check == f.Check && g.Verdict == f.Verdict }
+			if !slices.ContainsFunc(all[:len(in.Round.Checkups[n.ID].GetFindings())], same) {
+				all = append(all, f)
+			}
+		}
+		if why := in.Round.Errors[n.ID]; why != "" && in.unchanged(n.ID) {
+			all = append(all, doctor.Finding{Check: "checkup", Verdict: doctor.Note,
+				Found: "its host and its tasks were not examined: " + why, Cure: "run `swarmnet doctor` there"})
+		}
+	}
+	for _, f := range all {
+		o, ok := in.subject(n, f)
+		if o.Kind == Node && f.Cure != "" && f.Verdict == doctor.Wrong && f.Check != "manager" {
+			f.Cure = "on " + o.Name + ": " + f.Cure
+		}
+		if ok {
+			out = append(out, Finding{Object: o, Finding: f})
+		}
+	}
+	return out
+}
+
+func fromProto(f *pb.Finding) doctor.Finding {
+	return doctor.Finding{
+		Check: f.GetCheck(), Verdict: doctor.Verdict(f.GetVerdict()), Found: f.GetFound(), Cure: f.GetCure(),
+	}
+}
+
+// subject returns the object that a finding of a node is about. ok is false if the state has overtaken the finding.
+func (in Input) subject(n swarmnet.Node, f doctor.Finding) (_ Object, ok bool) {
+	switch {
+	case f.Check == "root-ca", f.Check == "subnets":
+		return in.cluster(), true
+	case f.Check == "floating" && f.Verdict != doctor.OK:
+		name, _, _ := strings.Cut(f.Found, " ")
+		a, missing := in.View.FindFloating(name)
+		_, held := a.Holder()
+		return addressObject(a), missing == nil && (held || in.NoQuorum)
+	}
+	return NodeObject(n), true
+}
+
+// reported returns the faults of a host that the state has. They are known without a checkup, also of older versions.
+func (in Input) reported(n swarmnet.Node) (out []doctor.Finding) {
+	wrong := func(check, found, cure string) {
+		out = append(out, doctor.Finding{Check: check, Verdict: doctor.Wrong, Found: found, Cure: cure})
+	}
+	var facts doctor.Facts
+	for _, p := range n.Degraded {
+		facts.Degraded = append(facts.Degraded, p.Why)
+	}
+	for _, f := range n.Failures {
+		switch {
+		case f.Part == swarmnet.PartManager:
+			wrong("manager", f.Why, "`swarmnet doctor` on "+n.Name()+" names the way out")
+		case f.Part == swarmnet.PartFirewall && in.Round.Checkups[n.ID] == nil: // a checkup has probed it
+			wrong("firewall", f.Why, "let the host forward these packets")
+		case !f.OfPaths():
+			facts.Failing = append(facts.Failing, f)
+		}
+	}
+	if !n.Description.CanEncrypt() && in.View.Encrypts() {
+		wrong("encryption", "it cannot encrypt: it neither runs tasks of encrypted networks nor forwards to them",
+			"upgrade swarmnet, or `modprobe wireguard` and restart the daemon")
+	}
+	passed := func(f doctor.Finding) bool { return f.Verdict != doctor.Wrong }
+	return append(out, slices.DeleteFunc(doctor.Examine(facts), passed)...)
+}
+
+// unchanged reports whether a node has neither come nor gone since the round began, so that probes of it still hold.
+func (in Input) unchanged(id swarmnet.NodeID) bool {
+	if in.Round.View == nil {
+		return false
+	}
+	then, now := in.Round.View.Shared().Node(id), in.View.Shared().Node(id)
+	return then != nil && now != nil && ready(then) == ready(now) && then.Epoch == now.Epoch
+}
+
+func ready(n *swarmnet.Node) bool { return n.Status.State == swarmnet.NodeReady }
+
+// foreignMACs returns the MACs of other hosts that answer for the address of a node, beside the node itself. A single
+// unknown MAC proves nothing, because the routers of clouds answer for all hosts.
+func (in Input) foreignMACs() map[swarmnet.NodeID][]string {
+	out := map[swarmnet.NodeID][]string{}
+	for _, c := range in.Round.Checkups {
+		for _, p := range c.GetPaths() {
+			n := in.View.Shared().Node(swarmnet.NodeID(p.GetNode()))
+			if n == nil || len(p.GetMacs()) < 2 {
+				continue
+			}
+			// A host with two links on one LAN answers on both. Only its checkup names the second MAC.
+			checkup := in.Round.Checkups[n.ID]
+			if checkup == nil && !slices.ContainsFunc(p.GetPorts(), dataPathFailed) {
+				continue
+			}
+			others := slices.DeleteFunc(slices.Clone(p.GetMacs()), func(mac string) bool {
+				return mac == n.Description.MAC.String() || slices.Contains(checkup.GetMacs(), mac)
+			})
+			if len(others) > 0 && len(others) < len(p.GetMacs()) {
+				out[n.ID] = append(out[n.ID], others...)
+			}
+		}
+	}
+	return out
+}
+
+func addressTaken(n swarmnet.Node, macs []string) Finding {
+	addr := n.Description.VTEP
+	return NodeObject(n).wrong("address",
+		fmt.Sprintf("another host, with MAC %s, answers for %s, the address of %s", few(macs), addr, n.Name()),
+		fmt.Sprintf("remove %s from that host; the switch's table of MAC addresses leads to it", addr))
+}

@@ -1,0 +1,115 @@
+package findings
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// checkedTasks returns the tasks of all checkups.
+func (in Input) checkedTasks() map[swarmnet.TaskID]*pb.CheckedTask {
+	out := map[swarmnet.TaskID]*pb.CheckedTask{}
+	for node, c := range in.Round.Checkups {
+		for _, checked := range c.GetTasks() {
+			// A task that was still starting may have opened its ports since.
+			t := in.Round.View.Shared().Task(swarmnet.TaskID(checked.GetId()))
+			if t != nil && t.Node == node && t.Status.State == swarmnet.TaskRunning {
+				out[t.ID] = checked
+			}
+		}
+	}
+	return out
+}
+
+// service returns the findings of a service. There is at least one.
+func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.CheckedTask) []Finding {
+	if s.Removing {
+		return nil
+	}
+	o, status := ServiceObject(s), orchestrator.StatusIn(in.View, s)
+	tasks := slices.Collect(in.View.Shared().TasksByService(s.ID))
+	out := slices.Concat(in.unplaced(s, status), in.failing(s, tasks), in.serving(s, tasks, checked), rollout(s))
+	for n := range in.View.Shared().Nodes() {
+		if !s.Spec.HasBalancing() {
+			break
+		}
+		if why := s.Spec.CannotBalance(n.Description); why != "" && ready(n) {
+			out = append(out, o.note("balancing", "it is not as asked on "+n.Name()+": "+why, ""))
+			break
+		}
+	}
+	if slices.ContainsFunc(out, func(f Finding) bool { return f.Verdict == doctor.Wrong }) {
+		return out
+	}
+	found := fmt.Sprintf("%d of %d tasks run", status.Running, status.Desired)
+	if s.Spec.Mode.IsJob() {
+		found = fmt.Sprintf("%d of %d tasks have completed", status.Completed, status.Desired)
+	}
+	if len(status.Problems) > 0 && status.Problems[0].Task != "" {
+		found += ": " + status.Problems[0].Reason
+	}
+	return append(out, o.finding(doctor.OK, "tasks", found, ""))
+}
+
+func rollout(s swarmnet.Service) []Finding {
+	o, again := ServiceObject(s), "correct the service with `swarmnet service update`"
+	switch s.Update.State {
+	case swarmnet.UpdatePaused:
+		back := command("swarmnet", "service", "rollback", s.Spec.Name)
+		return []Finding{o.wrong("update", s.Update.Message, back+", or "+again)}
+	case swarmnet.UpdateRollbackPaused:
+		return []Finding{o.wrong("update", s.Update.Message, again)}
+	case swarmnet.UpdateRollingBack:
+		return []Finding{o.note("update", s.Update.Message, "")}
+	}
+	return nil
+}
+
+// byCause joins the tasks that have the same finding.
+type byCause struct {
+	findings []Finding
+	tasks    [][]string
+}
+
+// mostCauses limits the findings of one kind for a service, because errors may differ from task to task.
+const mostCauses = 5
+
+func (b *byCause) add(task string, f Finding) {
+	i := slices.IndexFunc(b.findings, func(g Finding) bool { return g.Found == f.Found && g.Verdict == f.Verdict })
+	if i >= 0 {
+		b.tasks[i] = append(b.tasks[i], task)
+		return
+	}
+	alike := 0
+	for _, g := range b.findings {
+		if g.Verdict == f.Verdict {
+			alike++
+		}
+	}
+	if alike < mostCauses {
+		b.findings, b.tasks = append(b.findings, f), append(b.tasks, []string{task})
+	}
+}
+
+func (b *byCause) all() []Finding {
+	for i := range b.findings {
+		b.findings[i].Found = few(b.tasks[i]) + ": " + b.findings[i].Found
+	}
+	return b.findings
+}
+
+// label names a task and its node.
+func (in Input) label(t *swarmnet.Task) string {
+	name := t.ServiceName
+	if t.Slot != 0 {
+		name = t.SlotName()
+	}
+	if t.Node == "" {
+		return name
+	}
+	return name + " on " + in.names(t.Node)
+}

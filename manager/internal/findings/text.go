@@ -1,0 +1,54 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+)
+
+func compareNames(a, b string) int { return cmp.Compare(ordered.NaturalKey(a), ordered.NaturalKey(b)) }
+
+// few lists the first of some texts in order, each once.
+func few(texts []string) string {
+	const most = 5
+	texts = slices.Compact(slices.SortedFunc(slices.Values(texts), compareNames))
+	if len(texts) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
+	}
+	return strings.Join(texts, ", ")
+}
+
+// names lists the names of some nodes.
+func (in Input) names(ids ...swarmnet.NodeID) string {
+	var names []string
+	for _, id := range ids {
+		n, _ := in.View.Node(id)
+		names = append(names, cmp.Or(n.Name(), swarmnet.ShortID(id)))
+	}
+	return few(names)
+}
+
+// command returns a command line for a cure. It quotes the arguments for a shell, because users paste it.
+func command(args ...string) string {
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.,/:=@+", r)
+	}
+	var words []string
+	for _, a := range args {
+		if a == "" || strings.ContainsFunc(a, special) {
+			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
+		}
+		words = append(words, a)
+	}
+	return "`" + strings.Join(words, " ") + "`"
+}
+
+// update returns the command line that updates a service.
+func update(s swarmnet.Service, flags ...string) string {
+	return command(slices.Concat([]string{"swarmnet", "service", "update"}, flags, []string{s.Spec.Name})...)
+}
