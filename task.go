@@ -205,6 +205,17 @@ func (t Task) Name() string {
 	return t.ServiceName + "." + strconv.FormatUint(uint64(t.Slot), 10) + "." + string(t.ID)
 }
 
+// ShortName returns the name in tables: SERVICE.SLOT, or SERVICE.NODE with the node's short id.
+func (t Task) ShortName() string {
+	switch {
+	case t.Standalone():
+		return t.Name()
+	case t.Slot != 0:
+		return t.SlotName()
+	}
+	return t.ServiceName + "." + ShortID(t.Node)
+}
+
 // Wanted reports whether the task should run, now or as soon as possible.
 func (t Task) Wanted() bool { return t.Desired <= DesireRunning && !t.Status.State.Terminal() }
 

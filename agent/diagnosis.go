@@ -24,7 +24,8 @@ func (a *Agent) answerTrace(ctx context.Context, q *pb.TraceRequest) (*pb.TraceR
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	r := &pb.TraceResult{}
-	err := a.Trace(ctx, q.GetFrom(), q.GetTo(), nil, func(s trace.Step) error {
+	elsewhere := func(string) string { return q.GetIfUnknown() }
+	err := a.Trace(ctx, q.GetFrom(), q.GetTo(), elsewhere, func(s trace.Step) error {
 		r.Steps = append(r.Steps, &pb.TraceStep{Step: s.Step, Verdict: string(s.Verdict), Found: s.Found, Why: s.Why})
 		return nil
 	})

@@ -20,7 +20,7 @@ func TestCommandsOfOneNodeRefuseARemoteHost(t *testing.T) {
 	}
 	for _, line := range []string{
 		"info", "cluster info", "cluster init", "cluster init --force-new-cluster", "cluster join --token t n1",
-		"cluster leave", "cluster unlock", "cluster restore -", "trace db web", "version",
+		"cluster leave", "cluster unlock", "cluster restore -", "version",
 	} {
 		var out strings.Builder
 		args := append([]string{"--host", "127.0.0.1:1"}, strings.Fields(line)...)

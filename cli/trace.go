@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,11 +19,11 @@ type traceStep struct{ Step, Verdict, Found, Why string }
 
 func (a *app) traceCmd() *cobra.Command {
 	var format string
-	cmd := &cobra.Command{Use: "trace FROM TO[:PORT]", Short: "Trace the path of a packet from a sandbox of this node",
-		Long: `Trace the path of a packet from FROM, a sandbox of this node or a service's task, to TO. TO is a
-name, an address, or :PORT for a published port. Each step prints its result. Connections are tested
-from inside the sandbox. The trace ends at the first step that fails, with the reason and exit
-status 1. Docker has no such command.
+	cmd := &cobra.Command{Use: "trace FROM TO[:PORT]", Short: "Trace the path of a packet from a task or a sandbox",
+		Long: `Trace the path of a packet from FROM to TO. FROM is a task or a sandbox of this node. On a manager it
+may be on any node, and a service stands for one of its tasks. TO is a name, an address, or :PORT for
+a published port. Each step prints its result. Connections are tested from inside the sandbox. The
+trace ends at the first step that fails, with the reason and exit status 1. Docker has no such command.
 
 For a published port, FROM may be the address of a client outside. Nothing is tested then, but the
 trace names the task that this client gets from a service with affinity.`,
@@ -32,36 +34,49 @@ trace names the task that this client gets from a service with affinity.`,
 			if err := trace.ParseTarget(args[1]); err != nil {
 				return usageError{err}
 			}
-			local, err := a.local(cmd.Context())
-			if err != nil {
-				return err
-			}
-			stream, err := local.Trace(cmd.Context(), &pb.TraceRequest{From: args[0], To: args[1]})
-			if err != nil {
-				return err
-			}
 			failed := false
-			for {
-				m, err := stream.Recv()
-				if errors.Is(err, io.EOF) {
-					break
-				}
-				if err != nil {
-					return err
-				}
+			err := a.trace(cmd.Context(), args[0], args[1], func(m *pb.TraceStep) error {
 				failed = failed || m.GetVerdict() == string(trace.Failed)
-				if err := writeStep(a.stdout, format, traceStep{m.GetStep(), m.GetVerdict(), m.GetFound(), m.GetWhy()}); err != nil {
-					return err
-				}
-			}
-			if failed {
+				return writeStep(a.stdout, format, traceStep{m.GetStep(), m.GetVerdict(), m.GetFound(), m.GetWhy()})
+			})
+			if err == nil && failed {
 				return exitStatus(1)
 			}
-			return nil
+			return err
 		}}
 	cmd.Flags().StringVar(&format, "format", "text", "text or json")
-	cmd.ValidArgsFunction = a.completeSandboxes(1, running)
+	cmd.ValidArgsFunction = func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		sandboxes, _ := a.completeSandboxes(1, running)(c, args, prefix)
+		services, directive := a.complete(2, serviceNames)(c, args, prefix)
+		return append(sandboxes, services...), directive
+	}
 	return cmd
+}
+
+// trace passes each step to emit. A node's daemon sends them one by one, and remote managers all at the end.
+func (a *app) trace(ctx context.Context, from, to string, emit func(*pb.TraceStep) error) error {
+	conn, err := a.dial(ctx)
+	if err != nil {
+		return err
+	}
+	if a.ops().Remote != nil {
+		r, err := pb.NewDiagnosisClient(conn).TraceTask(ctx, &pb.TraceTaskRequest{Task: from, To: to})
+		for _, step := range r.GetSteps() {
+			err = cmp.Or(err, emit(step))
+		}
+		return err
+	}
+	stream, err := pb.NewLocalClient(conn).Trace(ctx, &pb.TraceRequest{From: from, To: to})
+	for err == nil {
+		var step *pb.TraceStep
+		if step, err = stream.Recv(); err == nil {
+			err = emit(step)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
 
 // writeStep prints a step.

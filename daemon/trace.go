@@ -1,19 +1,23 @@
 package daemon
 
 import (
+	"net/netip"
 	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/trace"
 )
 
 func (s *localServer) Trace(req *pb.TraceRequest, stream grpc.ServerStreamingServer[pb.TraceStep]) error {
 	if req.GetFrom() == "" {
-		return status.Error(codes.InvalidArgument, "from where? give a task or sandbox of this node")
+		return status.Error(codes.InvalidArgument, "from where? give a task or a sandbox")
 	}
 	if err := trace.ParseTarget(req.GetTo()); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
@@ -22,32 +26,54 @@ func (s *localServer) Trace(req *pb.TraceRequest, stream grpc.ServerStreamingSer
 	if err != nil {
 		return err
 	}
-	return a.Trace(stream.Context(), req.GetFrom(), req.GetTo(), s.d.describeRemote(), func(st trace.Step) error {
+	from := req.GetFrom()
+	var elsewhere func(name string) string
+	if m, noManager := s.d.manager(); noManager == nil {
+		t := swarmnet.Task{ServiceName: from}
+		if !ownSource(a, from) {
+			if t, err = m.TraceSource(from); err != nil || t.Node != a.Assigned().Self || t.Status.State.Terminal() {
+				return traceAnywhere(m, req, stream)
+			}
+			from = string(t.ID)
+		}
+		elsewhere = func(name string) string { return m.WhyUnresolved(t, name) }
+	}
+	return a.Trace(stream.Context(), from, req.GetTo(), elsewhere, func(st trace.Step) error {
 		return stream.Send(&pb.TraceStep{Step: st.Step, Verdict: string(st.Verdict), Found: st.Found, Why: st.Why})
 	})
 }
 
-// describeRemote returns a function that describes names outside the node's own networks, from the manager's data. It
-// returns nil on a worker.
-func (d *daemon) describeRemote() func(name string) string {
-	m, err := d.manager()
+// ownSource reports whether a trace begins at a client outside, or at a sandbox that a user runs on this node.
+func ownSource(a *agent.Agent, from string) bool {
+	_, err := netip.ParseAddr(from)
+	if err == nil {
+		return true
+	}
+	isService := false
+	for _, v := range a.Assigned().Services {
+		isService = isService || v.Spec.Name == from
+	}
+	for _, sb := range a.Sandboxes() {
+		if t := a.Assigned().Tasks[sb.ID]; t.Standalone() &&
+			(sb.Spec.Name == from || !isService && strings.HasPrefix(string(sb.ID), from)) {
+			return true
+		}
+	}
+	return false
+}
+
+// traceAnywhere runs a trace on the node of its task. If it cannot begin, that is its failed first step.
+func traceAnywhere(m *manager.Manager, req *pb.TraceRequest, stream pb.Local_TraceServer) error {
+	r, err := m.DiagnosisServer().TraceTask(stream.Context(), &pb.TraceTaskRequest{Task: req.GetFrom(), To: req.GetTo()})
 	if err != nil {
-		return nil
+		return stream.Send(&pb.TraceStep{
+			Step: "from", Verdict: string(trace.Failed), Found: req.GetFrom(), Why: status.Convert(err).Message(),
+		})
 	}
-	return func(name string) string {
-		v := m.View()
-		if s, ok := v.ServiceByName(name); ok {
-			var on []string
-			for _, a := range s.Spec.Networks {
-				if n, ok := v.Network(a.Network); ok {
-					on = append(on, n.Spec.Name)
-				}
-			}
-			return "it is a service on network " + strings.Join(on, ", ") + ", which the sandbox is not on: connect it there"
+	for _, step := range r.GetSteps() {
+		if err := stream.Send(step); err != nil {
+			return err
 		}
-		if t, r := v.FindTask(name); r == nil && t.Status.State.Terminal() {
-			return "it is the name of a task that has ended: it is " + t.Status.State.String()
-		}
-		return ""
 	}
+	return nil
 }

@@ -5,15 +5,11 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/controlapi"
-	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/trace"
 )
 
 const (
@@ -29,33 +25,6 @@ func (m *Manager) DiagnosisServer() pb.DiagnosisServer { return diagnosisServer{
 type diagnosisServer struct {
 	pb.UnimplementedDiagnosisServer
 	m *Manager
-}
-
-func (s diagnosisServer) TraceTask(ctx context.Context, req *pb.TraceTaskRequest) (*pb.TraceResult, error) {
-	if err := trace.ParseTarget(req.GetTo()); err != nil {
-		return nil, status.Error(codes.InvalidArgument, err.Error())
-	}
-	if err := s.m.Linearize(ctx); err != nil {
-		return nil, err
-	}
-	v := s.m.View()
-	t, rejection := v.FindTask(req.GetTask())
-	if rejection != nil {
-		return nil, controlapi.Rejection(state.Result{Err: rejection})
-	}
-	n, ok := v.Node(t.Node)
-	if !ok {
-		return nil, status.Errorf(codes.FailedPrecondition, "task %s is on no node", t.Name())
-	}
-	if n.Status.State != swarmnet.NodeReady {
-		return nil, status.Errorf(codes.Unavailable, "node %s is %s: run `swarmnet trace` there", n.Name(), n.Status.State)
-	}
-	ask, done := s.m.askNodes()
-	defer done()
-	a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Trace{
-		Trace: &pb.TraceRequest{From: string(t.ID), To: req.GetTo()},
-	}})
-	return a.GetTrace(), err
 }
 
 func (s diagnosisServer) WatchDrift(_ *pb.WatchDriftRequest, stream pb.Diagnosis_WatchDriftServer) error {

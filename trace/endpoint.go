@@ -121,7 +121,7 @@ func (t *tracer) connect(a netip.Addr, port uint16, hint string) bool {
 	case errors.Is(err, ErrSilent) && hint != "":
 		return t.fail("probe", found, "no answer: "+hint)
 	case errors.Is(err, ErrSilent):
-		return t.fail("probe", found, "no answer: something on the way drops packets: run `swarmnet doctor` on both nodes")
+		return t.fail("probe", found, "no answer: something on the way drops packets: run `swarmnet doctor` on a manager")
 	}
 	return t.fail("probe", found, err.Error())
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spelling"
 )
 
 // start finds the sandbox at the beginning of the path.
@@ -77,7 +78,7 @@ func (t *tracer) find(ref string) (swarmnet.Task, int) {
 		case string(id) == ref:
 			return task, 1
 		case ref == "":
-		case task.Name() == ref || !task.Standalone() && short(task.Name()) == ref:
+		case task.Name() == ref || task.ShortName() == ref || !task.Standalone() && short(task.Name()) == ref:
 			exact = append(exact, task)
 		case strings.HasPrefix(string(id), ref) || strings.HasPrefix(task.Name(), ref+"."):
 			begin = append(begin, task)
@@ -101,10 +102,15 @@ func (t *tracer) notHere(ref string) string {
 	for _, id := range sorted(t.set.Endpoints) {
 		ep := t.set.Endpoints[id]
 		if ep.Node != t.set.Self && (ep.TaskName == ref || short(ep.TaskName) == ref || string(ep.Task) == ref) {
-			return "it runs on node " + t.node(ep.Node) + ": run the trace there"
+			return "it runs on node " + t.node(ep.Node) + ": run the trace there, or on a manager"
 		}
 	}
-	return "no task or sandbox of this node has that name or id: `swarmnet ps` lists them"
+	var names []string
+	for _, task := range t.set.Tasks {
+		names = append(names, task.ShortName())
+	}
+	return "no task or sandbox of this node has that name or id" +
+		cmp.Or(spelling.Hint(ref, names), ": `swarmnet ps` lists them")
 }
 
 // endpointsOf returns the endpoints of a sandbox on this node, in the order of its networks.

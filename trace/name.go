@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/spelling"
 )
 
 // name resolves a name like the sandbox, and compares the result with the expected one.
@@ -113,10 +115,16 @@ func (t *tracer) unknown(name string, err error) string {
 		outside = "of names outside its resolver says: " + err.Error()
 	}
 	why := fmt.Sprintf("no service, task or sandbox on network %s has that name, and %s", on, outside)
-	if t.in.Elsewhere == nil {
-		why += "; what has ended, or is on networks that this node is not on, only managers know: `swarmnet service ls` there"
+	var names []string
+	for _, ep := range t.set.Endpoints {
+		if slices.Contains(t.networks, ep.Network) {
+			names = append(names, cmp.Or(t.set.Services[ep.Service].Spec.Name, ep.TaskName))
+		}
 	}
-	return why
+	if hint := spelling.Hint(name, names); hint != "" || t.in.Elsewhere != nil {
+		return why + hint
+	}
+	return why + "; only managers know the names of other networks: run the same trace on one"
 }
 
 func (t *tracer) elsewhere(name string) string {

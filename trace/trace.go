@@ -39,7 +39,7 @@ type Input struct {
 	Shared map[swarmnet.TaskID]swarmnet.TaskID
 	Host   map[swarmnet.TaskID]bool
 	// Elsewhere returns the managers' information about a name that is unknown here, or an empty string. It is nil if
-	// this node is not a manager.
+	// no manager has asked.
 	Elsewhere func(name string) string
 	From      string // name, id, or prefix of an id; or the address of a client outside
 	To        string // NAME, ADDRESS or nothing, with or without :PORT

@@ -28,10 +28,10 @@ func (s *State) FindService(ref string) (swarmnet.Service, *Rejection) {
 }
 
 // FindTask returns the task that ref refers to. The name of a task is SERVICE.SLOT.ID; SERVICE.SLOT refers to the
-// newest task of a slot. Standalone sandboxes have names of their own.
+// newest task of the slot. For a global service, a node's name or id takes the place of SLOT. SERVICE may be an id.
 func (s *State) FindTask(ref string) (swarmnet.Task, *Rejection) {
 	byName := func(yield func(swarmnet.Task) bool) {
-		name, _, _ := strings.Cut(ref, ".")
+		name, rest, _ := strings.Cut(ref, ".")
 		for t := range s.TasksBySlot("", 0) {
 			if t.Name() == ref && !yield(t) {
 				return
@@ -39,12 +39,18 @@ func (s *State) FindTask(ref string) (swarmnet.Task, *Rejection) {
 		}
 		v, ok := s.ServiceByName(name)
 		if !ok {
+			v, ok = s.Service(swarmnet.ServiceID(name))
+		}
+		if !ok {
 			return
 		}
+		named := v.Spec.Name + "." + rest
+		node, _ := s.NodeByName(rest)
 		var found swarmnet.Task
 		for t := range s.TasksByService(v.ID) {
-			if t.Name() == ref || t.Slot != 0 && fmt.Sprintf("%s.%d", t.ServiceName, t.Slot) == ref {
-				found, ok = t, true
+			onNode := t.Slot == 0 && t.Node != "" && (t.Node == node.ID || string(t.Node) == rest)
+			if t.Name() == named || t.ShortName() == named || onNode && !t.Standalone() {
+				found = t
 			}
 		}
 		if found.ID != "" {

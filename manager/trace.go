@@ -1,0 +1,127 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/trace"
+)
+
+func (s diagnosisServer) TraceTask(ctx context.Context, req *pb.TraceTaskRequest) (*pb.TraceResult, error) {
+	host, err := trace.TargetHost(req.GetTo())
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := s.m.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	t, err := s.m.TraceSource(req.GetTask())
+	if err != nil {
+		return nil, err
+	}
+	n, ok := s.m.View().Node(t.Node)
+	switch {
+	case t.Status.State.Terminal() && !t.Standalone():
+		return nil, status.Errorf(codes.FailedPrecondition, "task %s does not run: it is %s", t.Name(), t.Status.State)
+	case !ok:
+		return nil, status.Errorf(codes.FailedPrecondition, "task %s is on no node: see `swarmnet doctor %s`",
+			t.Name(), t.ServiceName)
+	case n.Status.State != swarmnet.NodeReady:
+		return nil, status.Errorf(codes.Unavailable, "node %s is %s: see `swarmnet doctor %[1]s`",
+			n.Name(), n.Status.State)
+	}
+	ask, done := s.m.askNodes()
+	defer done()
+	a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Trace{
+		Trace: &pb.TraceRequest{From: string(t.ID), To: req.GetTo(), IfUnknown: s.m.WhyUnresolved(t, host)},
+	}})
+	return a.GetTrace(), err
+}
+
+// TraceSource returns the task that ref refers to. A service stands for one of its tasks, if possible one that runs on
+// this manager's node.
+func (m *Manager) TraceSource(ref string) (swarmnet.Task, error) {
+	v := m.View()
+	t, rejection := v.FindTask(ref)
+	if s, ok := v.ServiceByName(ref); ok && (rejection != nil || t.Name() != ref) {
+		tasks := slices.DeleteFunc(slices.Collect(v.TasksByService(s.ID)), func(t swarmnet.Task) bool {
+			return t.Status.State != swarmnet.TaskRunning || !t.Wanted() || v.Lost(t)
+		})
+		if len(tasks) == 0 {
+			return t, status.Errorf(codes.FailedPrecondition, "no task of %s runs: see `swarmnet doctor %[1]s`", ref)
+		}
+		here := slices.IndexFunc(tasks, func(t swarmnet.Task) bool { return t.Node == m.cfg.Identity.NodeID() })
+		return tasks[max(here, 0)], nil
+	}
+	if rejection == nil {
+		return t, nil
+	}
+	if rejection.Code == state.NotFound {
+		names := serviceNames(v)
+		for t := range v.Tasks() {
+			names = append(names, t.ShortName())
+		}
+		rejection.Message += spelling.Hint(ref, names)
+	}
+	return t, controlapi.Rejection(state.Result{Err: rejection})
+}
+
+// WhyUnresolved explains why a task cannot resolve a name, from the data that its node lacks. It returns "" if the
+// cluster has no such name, and no similar one.
+func (m *Manager) WhyUnresolved(from swarmnet.Task, name string) string {
+	v := m.View()
+	t, noTask := v.FindTask(name)
+	if noTask == nil && (t.Name() == name || t.ShortName() == name) {
+		if t.Status.State.Terminal() {
+			return "it is the name of a task that has ended: it is " + t.Status.State.String()
+		}
+		return onOtherNetworks(v, from, "task", t.Attachments())
+	}
+	var names []string
+	for s := range v.Services() {
+		own := []string{s.Spec.Name, "tasks." + s.Spec.Name}
+		for _, a := range s.Spec.Networks {
+			own = append(own, a.Aliases...)
+		}
+		if slices.ContainsFunc(own, func(n string) bool { return strings.EqualFold(n, name) }) {
+			return onOtherNetworks(v, from, "service", s.Spec.Networks)
+		}
+		names = append(names, own...)
+	}
+	if hint := spelling.Hint(name, names); hint != "" {
+		return "no service, task or sandbox has that name" + hint
+	}
+	return ""
+}
+
+func onOtherNetworks(v *state.State, from swarmnet.Task, what string, networks []swarmnet.NetworkAttachment) string {
+	var on []string
+	for _, a := range networks {
+		same := func(b swarmnet.NetworkAttachment) bool { return b.Network == a.Network }
+		if slices.ContainsFunc(from.Attachments(), same) {
+			return "" // the node knows more
+		}
+		if n, ok := v.Network(a.Network); ok {
+			on = append(on, n.Spec.Name)
+		}
+	}
+	if on == nil {
+		return "it is a " + what + " without a network, so no name leads to it: add one with --network-add"
+	}
+	cure := fmt.Sprintf("`swarmnet service update --network-add %s %s`", on[0], from.ServiceName)
+	if from.Standalone() {
+		cure = fmt.Sprintf("`swarmnet network connect %s %s`", on[0], from.Name())
+	}
+	return fmt.Sprintf("it is a %s on network %s, which %s is not on: %s",
+		what, strings.Join(on, ", "), from.ShortName(), cure)
+}
