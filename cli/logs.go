@@ -133,12 +133,12 @@ func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, style lo
 		}
 		if string(t.Node) != info.GetNodeId() {
 			if t.Node != "" && !t.old {
-				fmt.Fprintf(a.stderr, "%s runs on %s: its output is shown there\n", t.shortName(), t.nodeName)
+				fmt.Fprintf(a.stderr, "%s runs on %s: its output is shown there\n", t.ShortName(), t.nodeName)
 			}
 			continue
 		}
 		g.Go(func() error {
-			out := a.newTaskOutput(t.shortName(), t.Name(), t.nodeName, style, &mu)
+			out := a.newTaskOutput(t.ShortName(), t.Name(), t.nodeName, style, &mu)
 			defer out.flush()
 			return copyLogs(ctx, local, &pb.LogsRequest{Task: string(t.ID), Follow: req.GetFollow(), Tail: req.GetTail(), Since: req.GetSince()}, out.sink)
 		})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 func (a *app) servicePsCmd() *cobra.Command {
@@ -89,8 +91,22 @@ func taskNotes(tasks []taskInfo) []string {
 	return out
 }
 
-func (t taskInfo) shortName() string {
-	return ops.ShortName(t.Task)
+// addFaults adds the faults of the listed services to notes, unless a note has the same cause.
+func (a *app) addFaults(ctx context.Context, notes []string, listed []taskSource) []string {
+	faults := make([][]*pb.Finding, len(listed))
+	var wg sync.WaitGroup
+	for i, src := range listed {
+		if src.Service != "" {
+			wg.Go(func() { faults[i] = a.ops().Faults(ctx, src.Service) })
+		}
+	}
+	wg.Wait()
+	for _, f := range slices.Concat(faults...) {
+		if !slices.ContainsFunc(notes, func(n string) bool { return strings.HasPrefix(n, f.GetFound()) }) {
+			notes = append(notes, ops.FaultLine(f))
+		}
+	}
+	return notes
 }
 
 type taskRow struct{ ID, Name, Node, DesiredState, CurrentState, Error, Ports, Image string }
@@ -99,7 +115,9 @@ type taskRow struct{ ID, Name, Node, DesiredState, CurrentState, Error, Ports, I
 func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args []string) ([]taskSource, error)) *cobra.Command {
 	var args []string
 	var noResolve bool
-	cmd := lsCmd(a, lister[taskInfo, taskRow]{
+	var listed []taskSource
+	var cmd *cobra.Command
+	cmd = lsCmd(a, lister[taskInfo, taskRow]{
 		use: use, short: short,
 		columns: []column[taskRow]{{"ID", "ID"}, {"NAME", "Name"}, {"NODE", "Node"}, {"DESIRED STATE", "DesiredState"}, {"CURRENT STATE", "CurrentState"}, {"ERROR", "Error"}, {"PORTS", "Ports"}},
 		quiet:   func(r taskRow) string { return r.ID },
@@ -108,6 +126,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			if err != nil {
 				return nil, err
 			}
+			listed = src
 			return a.taskInfos(ctx, src)
 		},
 		row: func(t taskInfo, noTrunc bool) taskRow {
@@ -116,7 +135,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			}
 			return t.row(noTrunc)
 		},
-		notes: taskNotes,
+		notes: func(tasks []taskInfo) []string { return a.addFaults(cmd.Context(), taskNotes(tasks), listed) },
 		filters: map[string]filterFunc[taskInfo]{
 			"id":            func(t taskInfo, v string) bool { return strings.HasPrefix(string(t.ID), v) },
 			"name":          func(t taskInfo, v string) bool { return strings.HasPrefix(t.Name(), v) },
@@ -135,7 +154,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 }
 
 func (t taskInfo) row(noTrunc bool) taskRow {
-	r := taskRow{ID: shortID(t.ID, noTrunc), Name: t.shortName(), Node: t.nodeName, DesiredState: title(t.Desired.String()),
+	r := taskRow{ID: shortID(t.ID, noTrunc), Name: t.ShortName(), Node: t.nodeName, DesiredState: title(t.Desired.String()),
 		CurrentState: strings.TrimSpace(title(t.Status.State.String()) + " " + ago(t.Status.At, time.Now())), Error: truncate(t.Status.Err, 40, noTrunc)}
 	r.Image = dockerview.Image(t.Spec)
 	if noTrunc {
@@ -214,13 +233,13 @@ func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, 
 	}
 	// Sort the newest task of each slot first, and the earlier ones below it.
 	slices.SortStableFunc(out, func(x, y taskInfo) int {
-		if c := strings.Compare(ordered.NaturalKey(x.shortName()), ordered.NaturalKey(y.shortName())); c != 0 {
+		if c := strings.Compare(ordered.NaturalKey(x.ShortName()), ordered.NaturalKey(y.ShortName())); c != 0 {
 			return c
 		}
 		return int(int64(y.Meta.Created) - int64(x.Meta.Created))
 	})
 	for i := 1; i < len(out); i++ {
-		out[i].old = !out[i].Standalone() && out[i].shortName() == out[i-1].shortName()
+		out[i].old = !out[i].Standalone() && out[i].ShortName() == out[i-1].ShortName()
 	}
 	return out, nil
 }

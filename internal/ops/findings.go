@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -38,3 +39,48 @@ func Found(f *pb.Finding) string {
 
 // FaultLine returns a finding with its cure in one line.
 func FaultLine(f *pb.Finding) string { return Found(f) + "; cure: " + f.GetCure() }
+
+// unserved returns a line for each fault that keeps the running tasks of a service from answering on its ports.
+func (c Client) unserved(ctx context.Context, s swarmnet.Service) (lines []string) {
+	if len(s.Ports) == 0 {
+		return nil
+	}
+	for _, f := range c.Faults(ctx, string(s.ID)) {
+		if f.GetCheck() == "listen" {
+			lines = append(lines, FaultLine(f))
+		}
+	}
+	return lines
+}
+
+// adviser shows the faults of a service while a command waits for it, each once.
+type adviser struct {
+	c    Client
+	w    Waiting
+	told map[string]bool // troubles and cures
+}
+
+// step asks for the faults if the service has a new trouble.
+func (a adviser) step(ctx context.Context, state convergence) {
+	trouble := state.trouble()
+	if state.Status.Desired == 0 && len(state.Status.Problems) > 0 {
+		trouble = state.Status.Problems[0].Reason
+	}
+	if trouble != "" && !a.told[trouble] {
+		a.told[trouble] = true
+		a.tell(ctx, state.ID)
+	}
+}
+
+func (a adviser) tell(ctx context.Context, id swarmnet.ServiceID) {
+	show := a.w.Show
+	if a.w.Live {
+		show = a.w.End
+	}
+	for _, f := range a.c.Faults(ctx, string(id)) {
+		if !a.told[f.GetCure()] {
+			a.told[f.GetCure()] = true
+			show(FaultLine(f))
+		}
+	}
+}

@@ -65,7 +65,7 @@ func (c Client) Task(ctx context.Context, ref string) (out TaskDetail, err error
 				return out, fmt.Errorf("%s is the beginning of the ids of several tasks: give more of the id", ref)
 			}
 			out.Task = t
-		case (t.Name() == ref || ShortName(t) == ref) && t.Meta.Created >= out.Meta.Created:
+		case (t.Name() == ref || t.ShortName() == ref) && t.Meta.Created >= out.Meta.Created:
 			out.Task = t
 		}
 	}
@@ -82,16 +82,4 @@ func (c Client) Task(ctx context.Context, ref string) (out TaskDetail, err error
 		}
 	}
 	return out, nil
-}
-
-// ShortName returns the name of a task without its id: SERVICE.SLOT, or SERVICE.NODE for a global service.
-func ShortName(t swarmnet.Task) string {
-	if t.Standalone() {
-		return t.Name()
-	}
-	name := t.ServiceName
-	if t.Slot != 0 {
-		return fmt.Sprintf("%s.%d", name, t.Slot)
-	}
-	return name + "." + swarmnet.ShortID(t.Node)
 }

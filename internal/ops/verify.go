@@ -91,7 +91,7 @@ func earlyEnd(watched map[swarmnet.TaskID]bool, tasks []swarmnet.Task) string {
 		found++
 		done := t.Status.State == swarmnet.TaskComplete && t.Spec.Restart.Condition != swarmnet.RestartAny
 		if t.Status.State != swarmnet.TaskRunning && !done {
-			return fmt.Sprintf("task %s ended soon after its start: %s", ShortName(t),
+			return fmt.Sprintf("task %s ended soon after its start: %s", t.ShortName(),
 				cmp.Or(t.Status.Err, t.Status.Message, t.Status.State.String()))
 		}
 	}

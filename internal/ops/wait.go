@@ -40,6 +40,7 @@ func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) e
 	tick := time.NewTicker(pollPeriod)
 	defer tick.Stop()
 	var running time.Time // since when all tasks run
+	advice := adviser{c: c, w: w, told: map[string]bool{}}
 	for {
 		s, err := c.Service(ctx, changed.GetId())
 		if err != nil {
@@ -53,19 +54,29 @@ func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) e
 			return nil
 		}
 		state := convergence(s)
+		advice.step(ctx, state)
 		switch {
 		case s.Status.Converged:
-			w.Show(state.String())
+			unserved := c.unserved(ctx, s.Service)
+			if unserved == nil {
+				w.Show(state.String())
+			} else {
+				w.Show(state.count())
+			}
 			stable, err := c.verify(ctx, v, s.Service, w)
 			if err != nil {
+				advice.tell(ctx, s.ID)
 				return err
 			}
 			if !stable {
 				running = time.Time{}
 				continue
 			}
+			if unserved != nil && w.Verify > 0 { // a slow program may listen by now
+				unserved = c.unserved(ctx, s.Service)
+			}
 			w.End("service converged")
-			for _, note := range state.nodeProblems(true) {
+			for _, note := range append(state.nodeProblems(true), unserved...) {
 				w.Note(note)
 			}
 			return nil
