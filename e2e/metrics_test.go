@@ -86,6 +86,7 @@ func TestE2EMetrics(t *testing.T) {
 	c.createWeb()
 	c.must("n1", "service", "update", "--affinity", "client-ip", "web")
 	c.must("n1", "address", "create", "--ip", front4.String(), "front")
+	c.must("n1", "service", "create", "-d", "--name", "late", "--constraint", "node.labels.a==b", "--", "true")
 	c.must("n1", "network", "create", "own")
 	c.box("box", "--network", "own")
 	c.resolve("box", "box")
@@ -99,7 +100,7 @@ func TestE2EMetrics(t *testing.T) {
 		`service_tasks_desired{service="web"} = 3`, `service_tasks{service="web",state="running"} = 3`,
 		`network_addresses{network="app",state="used"} = 4`, `network_addresses{network="app",state="free"} = 249`,
 		`service_balancing_unmet_nodes{service="web",affinity="client-ip",prefer="",balance="auto"} = 0`,
-		`floating_held{address="front"} = 1`,
+		`floating_held{address="front"} = 1`, `fault{kind="service",name="late",check="placement"} = 1`,
 		"agent_connected = 3", `gossip_members{state="alive"} = 6`, "path_mtu_bytes = 4500",
 		`sandboxes{state="running"} = 4`, `dns_queries_total{result="local"} > 0`, "drift_repaired_total > 0",
 		`reconcile_duration_seconds_count{part="sandboxes"} > 3`, `reconcile_failures{part="networks"} = 0`,

@@ -3,6 +3,13 @@
 groups:
   - name: swarmnet
     rules:
+      - alert: SwarmnetFault
+        expr: max by (job, kind, name, check) (swarmnet_fault) == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} fails the check {{ $labels.check }}."
+          description: "`swarmnet doctor -q` on a manager names the cause and the cure."
       - alert: SwarmnetNoQuorum
         expr: swarmnet_raft_has_quorum == 0
         for: 30s
@@ -42,11 +49,12 @@ groups:
         expr: >-
           max by (job, service) (swarmnet_service_tasks_desired)
           - max by (job, service) (swarmnet_service_tasks{state="running"}) > 0
+          and on (job, service) label_replace(swarmnet_fault{kind="service"}, "service", "$1", "name", "(.*)")
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The service {{ $labels.service }} lacks {{ $value }} tasks."
-          description: "`swarmnet service ps --no-trunc {{ $labels.service }}` shows the reason."
+          description: "`swarmnet doctor {{ $labels.service }}` names the cause and the cure."
       - alert: SwarmnetUpdatePaused
         expr: max by (job, service) (swarmnet_service_update_paused) == 1
         for: 1m
@@ -88,7 +96,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The node {{ $labels.instance }} does not reach {{ $value }} nodes over {{ $labels.path }}."
-          description: "`swarmnet node ls` names the node at fault. Run `swarmnet doctor` there."
+          description: "`swarmnet doctor` on a manager names the node at fault."
       - alert: SwarmnetRepeatedDrift
         expr: increase(swarmnet_drift_repaired_total[10m]) > 10 and changes(swarmnet_drift_repaired_total[10m]) > 2
         labels: {severity: warning}

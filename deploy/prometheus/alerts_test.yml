@@ -49,10 +49,16 @@ tests:
       - {series: 'swarmnet_service_tasks_desired{service="web",job="good"}', values: 3x30}
       - {series: 'swarmnet_service_tasks{service="web",state="running",job="bad"}', values: 0x30}
       - {series: 'swarmnet_service_tasks{service="web",state="running",job="good"}', values: 3x17 2x2 3x10}
+      - {series: 'swarmnet_fault{kind="service",name="web",check="crash",job="bad"}', values: 1x30}
+      - {series: 'swarmnet_fault{kind="service",name="web",check="crash",job="good"}', values: _x18 1x2}
+      - {series: 'swarmnet_service_tasks_desired{service="done",job="good"}', values: 1x30}
+      - {series: 'swarmnet_service_tasks{service="done",state="running",job="good"}', values: 0x30}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 20m
-        exp_samples: [{labels: '{alertname="SwarmnetTasksMissing",job="bad"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="SwarmnetTasksMissing",job="bad"}', value: 1}
+          - {labels: '{alertname="SwarmnetFault",job="bad"}', value: 1}
   - interval: 1m
     input_series:
       - {series: 'swarmnet_service_update_paused{service="web",job="bad"}', values: 1x30}
