@@ -42,9 +42,10 @@ func hangs(p *pb.CheckedPath) bool {
 	return answered(portFor(p, doctor.ForGossip, "tcp")) && portFor(p, doctor.ForGossip, "udp").GetError() != ""
 }
 
-// absent reports whether a node takes no part in the cluster. Probes notice that before the managers do.
+// absent reports whether a node takes no part in the cluster. Probes notice that before the managers do. Without
+// a quorum they alone count, because no node can open a session then.
 func (in Input) absent(n swarmnet.Node) bool {
-	if !ready(&n) && (!in.NoQuorum || n.ID != in.Self) || in.missingVoter(n.ID) {
+	if !ready(&n) && !in.NoQuorum || in.missingVoter(n.ID) {
 		return true
 	}
 	if in.Round.Checkups[n.ID] != nil {
@@ -54,10 +55,18 @@ func (in Input) absent(n swarmnet.Node) bool {
 	return p.GetSilent() || portFor(p, doctor.ForGossip, "tcp").GetError() == doctor.Refused
 }
 
+// reconnectTime is the time in which a running daemon finds another manager.
+const reconnectTime = 10 * time.Second
+
 // whyAbsent returns the finding for an absent node. That is no fault if it is a drained worker, or is about to join.
 func (in Input) whyAbsent(n swarmnet.Node) Finding {
 	if n.Status.State == swarmnet.NodeUnknown && in.Now.Sub(n.Meta.CreatedAt) < time.Minute {
 		return NodeObject(n).note("node", n.Name()+" is joining", "")
+	}
+	runs := n.ID == in.Self || answered(portFor(in.ownPath(n.ID), doctor.ForGossip, "udp"))
+	if n.Status.State == swarmnet.NodeDisconnected && runs && !in.NoQuorum &&
+		in.Now.Sub(n.Status.Since) < reconnectTime {
+		return NodeObject(n).note("node", n.Name()+" has just lost its session, and looks for a manager", "")
 	}
 	f := Finding{Object: NodeObject(n), Finding: in.causeOfAbsence(n)}
 	condition := "is " + n.Status.State.String()

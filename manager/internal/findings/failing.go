@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -32,9 +33,26 @@ func (in Input) failing(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 			earlier[p] = append(earlier[p], t)
 		} else if failed := in.lastFailure(s, t, earlier[p]); failed != nil {
 			causes.add(in.label(failed), in.whyFailed(s, failed))
+		} else if in.stuck(t) {
+			f := ServiceObject(s).wrong("start", fmt.Sprintf("it is still %s after %s: %s", t.Status.State, stuckAfter,
+				cmp.Or(t.Status.Err, t.Status.Message)), "remove that cause, or try anew with "+update(s, "--force"))
+			f.Task = t.ID
+			causes.add(in.label(t), f)
 		}
 	}
 	return causes.all()
+}
+
+// stuckAfter is the time without progress after which a task that should start is a fault.
+const stuckAfter = 5 * time.Minute
+
+func (in Input) stuck(t *swarmnet.Task) bool {
+	allowed := stuckAfter
+	if t.Spec.Health != nil {
+		allowed += t.Spec.Health.StartPeriod
+	}
+	starts := t.Status.State >= swarmnet.TaskAssigned && t.Status.State < swarmnet.TaskRunning
+	return starts && t.Desired == swarmnet.DesireRunning && in.Now.Sub(t.Meta.UpdatedAt) > allowed
 }
 
 // lastFailure returns the task whose failure still holds for the current task of a place, or nil.
@@ -78,7 +96,7 @@ func hasFailed(s swarmnet.Service, t *swarmnet.Task) bool {
 	return t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected
 }
 
-// whyFailed names the setting at fault. It reads the errors of the executors; e2e/faults_test.go keeps them in step.
+// whyFailed names the setting at fault. It reads the errors of the executors; TestE2EDoctorNamesFaults has them.
 func (in Input) whyFailed(s swarmnet.Service, t *swarmnet.Task) Finding {
 	o, err := ServiceObject(s), t.Status.Err
 	if t.Status.State == swarmnet.TaskRejected {

@@ -104,6 +104,36 @@ func (in Input) failedPorts(p probe) []*pb.CheckedPort {
 		})
 }
 
+// dropping returns the ends of a failed probe that have a rule which drops it for certain.
+func (in Input) dropping(p probe, port *pb.CheckedPort) (ends []swarmnet.NodeID) {
+	for _, end := range []swarmnet.NodeID{p.from, p.to} {
+		if slices.ContainsFunc(in.rulesAt(end, p, port), func(b firewall.Block) bool { return b.Certain }) {
+			ends = append(ends, end)
+		}
+	}
+	return ends
+}
+
+// closedEverywhere returns the ports on which three or more nodes were probed, always in vain and for no certain rule.
+func (in Input) closedEverywhere(probes []probe) (ports []string) {
+	targets, excluded := map[string][]swarmnet.NodeID{}, map[string]bool{}
+	for _, p := range probes {
+		for _, port := range p.GetPorts() {
+			name := portName(port)
+			excluded[name] = excluded[name] || answered(port) || in.dropping(p, port) != nil
+			if len(targets[name]) < 3 && !slices.Contains(targets[name], p.to) {
+				targets[name] = append(targets[name], p.to)
+			}
+		}
+	}
+	for name := range targets {
+		if !excluded[name] && len(targets[name]) == 3 {
+			ports = append(ports, name)
+		}
+	}
+	return ports
+}
+
 func (in Input) closedPorts(probes []probe) (out []Finding) {
 	type fault struct {
 		peers  []swarmnet.NodeID
@@ -111,25 +141,34 @@ func (in Input) closedPorts(probes []probe) (out []Finding) {
 		blocks []firewall.Block
 	}
 	faults := map[swarmnet.NodeID]fault{}
-	shares := failedShares(probes, func(p probe) bool { return len(in.failedPorts(p)) > 0 })
+	everywhere := in.closedEverywhere(probes)
+	if everywhere != nil {
+		out = append(out, in.cluster().wrong("node", "all probes between the nodes fail on "+few(everywhere),
+			"open that between all nodes: first in a cloud's security groups or the network, then on the hosts"))
+	}
+	failed := func(p probe) []*pb.CheckedPort {
+		return slices.DeleteFunc(in.failedPorts(p),
+			func(port *pb.CheckedPort) bool { return slices.Contains(everywhere, portName(port)) })
+	}
+	shares := failedShares(probes, func(p probe) bool { return len(failed(p)) > 0 })
 	for _, p := range probes {
-		for _, port := range in.failedPorts(p) {
-			// A certain rule decides. A possible one only breaks a tie, because many hosts have such rules.
-			culprit := in.blame(p, func(end swarmnet.NodeID) float64 {
-				blocks := in.rulesAt(end, p, port)
-				if slices.ContainsFunc(blocks, func(b firewall.Block) bool { return b.Certain }) {
-					return 2 + shares[end]
-				}
-				return shares[end] + float64(min(len(blocks), 1))/1000
-			})
-			f, peer := faults[culprit], p.other(culprit)
-			f.peers, f.ports = append(f.peers, peer), append(f.ports, portName(port))
-			blocks := in.rulesAt(culprit, p, port)
-			if blocks == nil && len(f.blocks) < mostPeerRules {
-				blocks = in.rulesAt(peer, p, port)
+		for _, port := range failed(p) {
+			culprits := in.dropping(p, port)
+			if culprits == nil { // a possible rule only breaks a tie, because many hosts have such rules
+				culprits = append(culprits, in.blame(p, func(end swarmnet.NodeID) float64 {
+					return shares[end] + float64(min(len(in.rulesAt(end, p, port)), 1))/1000
+				}))
 			}
-			f.blocks = append(f.blocks, blocks...)
-			faults[culprit] = f
+			for _, culprit := range culprits {
+				f, peer := faults[culprit], p.other(culprit)
+				blocks := in.rulesAt(culprit, p, port)
+				if blocks == nil && len(f.blocks) < mostPeerRules {
+					blocks = in.rulesAt(peer, p, port)
+				}
+				f.peers, f.ports = append(f.peers, peer), append(f.ports, portName(port))
+				f.blocks = append(f.blocks, blocks...)
+				faults[culprit] = f
+			}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(faults)) {

@@ -81,7 +81,8 @@ const (
 func listening(s swarmnet.Service, t *swarmnet.Task, sockets []socket) (out []Finding) {
 	o := ServiceObject(s)
 	published := func(k socket) bool { return slices.ContainsFunc(s.Ports, k.has) }
-	sockets = only(sockets, func(k socket) bool { return k.protocol == "tcp" || k.Port() < clientPorts || published(k) })
+	sockets = only(sockets,
+		func(k socket) bool { return k.protocol == "tcp" || k.Port() < clientPorts || published(k) })
 	open := only(sockets, socket.open)
 	if len(s.Ports) == 0 && len(s.Spec.Networks) > 0 && len(open) == 0 && len(sockets) > 0 {
 		found := "the program listens only on " + describe(sockets) + ", which other tasks cannot reach"
@@ -95,7 +96,8 @@ func listening(s swarmnet.Service, t *swarmnet.Task, sockets []socket) (out []Fi
 		if p.Protocol == swarmnet.SCTP || slices.ContainsFunc(bound, socket.open) {
 			continue
 		}
-		leads := fmt.Sprintf("published port %d leads to %d/%s, but the program listens ", p.Published, p.Target, p.Protocol)
+		leads := fmt.Sprintf("published port %d leads to %d/%s, but the program listens ",
+			p.Published, p.Target, p.Protocol)
 		f := o.wrong("listen", leads+"only on "+describe(bound), listenOnAll)
 		if len(bound) == 0 {
 			f.Found = leads + "on " + describe(sockets)
