@@ -118,6 +118,7 @@ SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxe
   EncryptionFailsClosed HostFirewalls PortIsFreeAtOnce DemoIPv6 Autolock ExternalRoot EncryptAll DaemonAwayForLong \
   GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers \
   FloatingFaultsAtLength FloatingBesideFirewalls \
+  DoctorNamesEachFault DoctorOnHealthyClusters DoctorOnFortyNodes DoctorWithoutQuorum \
   FortyNodes FullBudgetFits OneWayLoss MainCasesOnOtherHosts UnlockWithoutQuorumAfterBothRotations)
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)

@@ -10,7 +10,7 @@ import (
 )
 
 // verdict is a finding of doctor or a step of trace.
-type verdict struct{ Check, Step, Verdict, Found, Cure, Why string }
+type verdict struct{ Check, Step, Verdict, Found, Cure, Why, Kind, Object string }
 
 // look runs doctor or trace on a node and returns its output and exit status.
 func (c cluster) look(node string, args ...string) (out []verdict, status int) {

@@ -141,7 +141,8 @@ func TestE2EGossipPortClosed(t *testing.T) {
 		}
 		return nil
 	})
-	c.diagnoses("n1", 1, "gossip wrong gossip with n2 is cut off")
+	c.diagnoses("n1", 1, "node wrong n1 .*7946/tcp.*7946/udp.*rule 2", "node wrong n2 .*7946/tcp.*7946/udp.*rule 2")
+	c.diagnoses("n2", 1, "gossip wrong gossip with n1 is cut off")
 	if got := c.resolve("box", "tasks.web").Answers; len(got) != 2 {
 		t.Errorf("tasks.web is %v", got)
 	}

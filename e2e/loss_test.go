@@ -105,7 +105,8 @@ func TestE2EDeadDataPath(t *testing.T) {
 	t.Logf("all nodes answer after %v", c.awaitServed(threeNodes...))
 	c.awaitOutput("n1", "swarmnet node ls 2>&1 | grep Warning", `^Warning: the data path is cut off on "n3": `+
 		`VXLAN packets \(4789/udp\) to or from n1, n2 are lost.*$`)
-	c.diagnoses("n3", 1, "data-path wrong VXLAN packets .* n1, n2 are lost")
+	c.diagnoses("n3", 1, `node wrong n3 .* between it and n1, n2 fail on 4789/udp \(VXLAN\)`)
+	c.awaitOutput("n3", "swarmnet doctor --local", "data-path +wrong +VXLAN packets .* n1, n2 are lost")
 	c.awaitMetrics([]string{"n1"}, `data_path_unreached_nodes{path="vxlan"} = 1`,
 		`data_path_unreached_nodes{path="wireguard"} = 0`)
 	if err := answeredBy(c.inside("box", "swarmnet", "probe", "ask", "--count", "40", "http://plain"), 2); err != nil {

@@ -152,6 +152,9 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 		f.during("all nodes get "+what, func() {
 			for _, n := range rolled {
 				r.roll(n, program, args...)
+				if program == binary && n == "n1" { // among nodes of the release
+					r.healthy(n)
+				}
 			}
 		})
 		r.waitLevel(level)
