@@ -9,6 +9,7 @@ package swarmnetv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -23,8 +24,16 @@ const (
 
 type CaptureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Reference to a service, a task or a sandbox.
-	Target        string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// Reference to a service, a task or a sandbox. A name such as web.1 also means the later tasks of that slot.
+	Target string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// The packets to capture. Unset: all.
+	Filter *CaptureFilter `protobuf:"bytes,2,opt,name=filter,proto3" json:"filter,omitempty"`
+	// End after this time. Unset or 0: no limit.
+	Duration *durationpb.Duration `protobuf:"bytes,3,opt,name=duration,proto3" json:"duration,omitempty"`
+	// End after so many packets. 0: no limit.
+	Count uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	// End before the file exceeds so many octets. 0: no limit.
+	MaxSize       uint64 `protobuf:"varint,5,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -66,16 +75,121 @@ func (x *CaptureRequest) GetTarget() string {
 	return ""
 }
 
-// CaptureChunk is the next part of a capture.
+func (x *CaptureRequest) GetFilter() *CaptureFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *CaptureRequest) GetDuration() *durationpb.Duration {
+	if x != nil {
+		return x.Duration
+	}
+	return nil
+}
+
+func (x *CaptureRequest) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *CaptureRequest) GetMaxSize() uint64 {
+	if x != nil {
+		return x.MaxSize
+	}
+	return 0
+}
+
+// CaptureFilter selects packets. A packet must match both lists.
+type CaptureFilter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Source or destination ports of TCP, UDP and SCTP. Empty: any packet.
+	Ports []uint32 `protobuf:"varint,1,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	// Source or destination addresses, or subnets. Empty: any packet.
+	Addresses []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// Octets to keep of each packet, from its IP header on. 0: 65,536.
+	SnapLength    uint32 `protobuf:"varint,3,opt,name=snap_length,json=snapLength,proto3" json:"snap_length,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CaptureFilter) Reset() {
+	*x = CaptureFilter{}
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CaptureFilter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CaptureFilter) ProtoMessage() {}
+
+func (x *CaptureFilter) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CaptureFilter.ProtoReflect.Descriptor instead.
+func (*CaptureFilter) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *CaptureFilter) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *CaptureFilter) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *CaptureFilter) GetSnapLength() uint32 {
+	if x != nil {
+		return x.SnapLength
+	}
+	return 0
+}
+
+// CaptureChunk is the next part of a capture. The first one comes when every node has begun or failed. Then there is at
+// least one in a second.
 type CaptureChunk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whole blocks of a pcapng file.
+	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	// One line for each new reason for missing packets, such as a node that does not answer.
+	Gaps []string `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// Number of packets in the file so far.
+	Packets uint64 `protobuf:"varint,3,opt,name=packets,proto3" json:"packets,omitempty"`
+	// Number of packets that the nodes have dropped so far, because they came faster than they were read.
+	Dropped uint64 `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// Number of sandboxes in the file so far.
+	Sandboxes uint32 `protobuf:"varint,5,opt,name=sandboxes,proto3" json:"sandboxes,omitempty"`
+	// In the last chunk, the reason for the end: "duration", "count", "size", or "gone" if the target has ended.
+	End           string `protobuf:"bytes,6,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CaptureChunk) Reset() {
 	*x = CaptureChunk{}
-	mi := &file_swarmnet_v1_capture_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -87,7 +201,7 @@ func (x *CaptureChunk) String() string {
 func (*CaptureChunk) ProtoMessage() {}
 
 func (x *CaptureChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_capture_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -100,19 +214,69 @@ func (x *CaptureChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CaptureChunk.ProtoReflect.Descriptor instead.
 func (*CaptureChunk) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{2}
 }
 
-// CaptureQuestion asks a node for packets.
+func (x *CaptureChunk) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *CaptureChunk) GetGaps() []string {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *CaptureChunk) GetPackets() uint64 {
+	if x != nil {
+		return x.Packets
+	}
+	return 0
+}
+
+func (x *CaptureChunk) GetDropped() uint64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
+func (x *CaptureChunk) GetSandboxes() uint32 {
+	if x != nil {
+		return x.Sandboxes
+	}
+	return 0
+}
+
+func (x *CaptureChunk) GetEnd() string {
+	if x != nil {
+		return x.End
+	}
+	return ""
+}
+
+// CaptureQuestion asks a node for packets. The first one with an id begins a capture, which ends if no more follow.
 type CaptureQuestion struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the capture.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Ids of the tasks and sandboxes. Without any, the capture ends when its packets have been fetched.
+	Tasks []string `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	// The same in all questions of a capture.
+	Filter *CaptureFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// The answer ends with the packet that reaches this size, in octets. 0: end the capture and discard its packets.
+	MaxSize       uint32 `protobuf:"varint,4,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CaptureQuestion) Reset() {
 	*x = CaptureQuestion{}
-	mi := &file_swarmnet_v1_capture_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -124,7 +288,7 @@ func (x *CaptureQuestion) String() string {
 func (*CaptureQuestion) ProtoMessage() {}
 
 func (x *CaptureQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_capture_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -137,19 +301,57 @@ func (x *CaptureQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CaptureQuestion.ProtoReflect.Descriptor instead.
 func (*CaptureQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *CaptureQuestion) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *CaptureQuestion) GetTasks() []string {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *CaptureQuestion) GetFilter() *CaptureFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *CaptureQuestion) GetMaxSize() uint32 {
+	if x != nil {
+		return x.MaxSize
+	}
+	return 0
 }
 
 // CaptureAnswer has packets of a node.
 type CaptureAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of earlier answers in this capture. It reveals a lost answer, and a capture that has begun anew.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The oldest packets.
+	Packets []*CapturedPacket `protobuf:"bytes,2,rep,name=packets,proto3" json:"packets,omitempty"`
+	// Further packets are waiting.
+	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	// The tasks that are captured, each with the number of packets dropped since the last answer.
+	Dropped map[string]uint64 `protobuf:"bytes,4,rep,name=dropped,proto3" json:"dropped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The tasks that cannot be captured, each with the reason.
+	Refused       map[string]string `protobuf:"bytes,5,rep,name=refused,proto3" json:"refused,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CaptureAnswer) Reset() {
 	*x = CaptureAnswer{}
-	mi := &file_swarmnet_v1_capture_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -161,7 +363,7 @@ func (x *CaptureAnswer) String() string {
 func (*CaptureAnswer) ProtoMessage() {}
 
 func (x *CaptureAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_capture_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -174,19 +376,162 @@ func (x *CaptureAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CaptureAnswer.ProtoReflect.Descriptor instead.
 func (*CaptureAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CaptureAnswer) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *CaptureAnswer) GetPackets() []*CapturedPacket {
+	if x != nil {
+		return x.Packets
+	}
+	return nil
+}
+
+func (x *CaptureAnswer) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *CaptureAnswer) GetDropped() map[string]uint64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return nil
+}
+
+func (x *CaptureAnswer) GetRefused() map[string]string {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+// CapturedPacket is a packet that a sandbox has sent or received.
+type CapturedPacket struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the task or sandbox.
+	Task string `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	// Nanoseconds since 1970, by the node's clock.
+	At int64 `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
+	// The packet behind a LINKTYPE_LINUX_SLL2 header.
+	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	// Length of the data before it was cut.
+	Length        uint32 `protobuf:"varint,4,opt,name=length,proto3" json:"length,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CapturedPacket) Reset() {
+	*x = CapturedPacket{}
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CapturedPacket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CapturedPacket) ProtoMessage() {}
+
+func (x *CapturedPacket) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_capture_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CapturedPacket.ProtoReflect.Descriptor instead.
+func (*CapturedPacket) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_capture_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CapturedPacket) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *CapturedPacket) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+func (x *CapturedPacket) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *CapturedPacket) GetLength() uint32 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
 }
 
 var File_swarmnet_v1_capture_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_capture_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/capture.proto\x12\vswarmnet.v1\"(\n" +
+	"\x19swarmnet/v1/capture.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\"\xc4\x01\n" +
 	"\x0eCaptureRequest\x12\x16\n" +
-	"\x06target\x18\x01 \x01(\tR\x06target\"\x0e\n" +
-	"\fCaptureChunk\"\x11\n" +
-	"\x0fCaptureQuestion\"\x0f\n" +
-	"\rCaptureAnswerB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\x06target\x18\x01 \x01(\tR\x06target\x122\n" +
+	"\x06filter\x18\x02 \x01(\v2\x1a.swarmnet.v1.CaptureFilterR\x06filter\x125\n" +
+	"\bduration\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x19\n" +
+	"\bmax_size\x18\x05 \x01(\x04R\amaxSize\"d\n" +
+	"\rCaptureFilter\x12\x14\n" +
+	"\x05ports\x18\x01 \x03(\rR\x05ports\x12\x1c\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x1f\n" +
+	"\vsnap_length\x18\x03 \x01(\rR\n" +
+	"snapLength\"\x9a\x01\n" +
+	"\fCaptureChunk\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
+	"\x04gaps\x18\x02 \x03(\tR\x04gaps\x12\x18\n" +
+	"\apackets\x18\x03 \x01(\x04R\apackets\x12\x18\n" +
+	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x1c\n" +
+	"\tsandboxes\x18\x05 \x01(\rR\tsandboxes\x12\x10\n" +
+	"\x03end\x18\x06 \x01(\tR\x03end\"\x86\x01\n" +
+	"\x0fCaptureQuestion\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05tasks\x18\x02 \x03(\tR\x05tasks\x122\n" +
+	"\x06filter\x18\x03 \x01(\v2\x1a.swarmnet.v1.CaptureFilterR\x06filter\x12\x19\n" +
+	"\bmax_size\x18\x04 \x01(\rR\amaxSize\"\xf4\x02\n" +
+	"\rCaptureAnswer\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x125\n" +
+	"\apackets\x18\x02 \x03(\v2\x1b.swarmnet.v1.CapturedPacketR\apackets\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12A\n" +
+	"\adropped\x18\x04 \x03(\v2'.swarmnet.v1.CaptureAnswer.DroppedEntryR\adropped\x12A\n" +
+	"\arefused\x18\x05 \x03(\v2'.swarmnet.v1.CaptureAnswer.RefusedEntryR\arefused\x1a:\n" +
+	"\fDroppedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a:\n" +
+	"\fRefusedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"`\n" +
+	"\x0eCapturedPacket\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\tR\x04task\x12\x0e\n" +
+	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\x12\x16\n" +
+	"\x06length\x18\x04 \x01(\rR\x06lengthB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_capture_proto_rawDescOnce sync.Once
@@ -200,19 +545,30 @@ func file_swarmnet_v1_capture_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_capture_proto_rawDescData
 }
 
-var file_swarmnet_v1_capture_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_swarmnet_v1_capture_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_swarmnet_v1_capture_proto_goTypes = []any{
-	(*CaptureRequest)(nil),  // 0: swarmnet.v1.CaptureRequest
-	(*CaptureChunk)(nil),    // 1: swarmnet.v1.CaptureChunk
-	(*CaptureQuestion)(nil), // 2: swarmnet.v1.CaptureQuestion
-	(*CaptureAnswer)(nil),   // 3: swarmnet.v1.CaptureAnswer
+	(*CaptureRequest)(nil),      // 0: swarmnet.v1.CaptureRequest
+	(*CaptureFilter)(nil),       // 1: swarmnet.v1.CaptureFilter
+	(*CaptureChunk)(nil),        // 2: swarmnet.v1.CaptureChunk
+	(*CaptureQuestion)(nil),     // 3: swarmnet.v1.CaptureQuestion
+	(*CaptureAnswer)(nil),       // 4: swarmnet.v1.CaptureAnswer
+	(*CapturedPacket)(nil),      // 5: swarmnet.v1.CapturedPacket
+	nil,                         // 6: swarmnet.v1.CaptureAnswer.DroppedEntry
+	nil,                         // 7: swarmnet.v1.CaptureAnswer.RefusedEntry
+	(*durationpb.Duration)(nil), // 8: google.protobuf.Duration
 }
 var file_swarmnet_v1_capture_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	1, // 0: swarmnet.v1.CaptureRequest.filter:type_name -> swarmnet.v1.CaptureFilter
+	8, // 1: swarmnet.v1.CaptureRequest.duration:type_name -> google.protobuf.Duration
+	1, // 2: swarmnet.v1.CaptureQuestion.filter:type_name -> swarmnet.v1.CaptureFilter
+	5, // 3: swarmnet.v1.CaptureAnswer.packets:type_name -> swarmnet.v1.CapturedPacket
+	6, // 4: swarmnet.v1.CaptureAnswer.dropped:type_name -> swarmnet.v1.CaptureAnswer.DroppedEntry
+	7, // 5: swarmnet.v1.CaptureAnswer.refused:type_name -> swarmnet.v1.CaptureAnswer.RefusedEntry
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_capture_proto_init() }
@@ -226,7 +582,7 @@ func file_swarmnet_v1_capture_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_capture_proto_rawDesc), len(file_swarmnet_v1_capture_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3125,7 +3125,7 @@ var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
-	"\x17swarmnet/v1/local.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\"\r\n" +
+	"\x17swarmnet/v1/local.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\"\r\n" +
 	"\vDiffRequest\"\x0f\n" +
 	"\rDoctorRequest\"B\n" +
 	"\x0eDoctorResponse\x120\n" +
@@ -3344,7 +3344,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\xb0\x15\n" +
+	"\x16ReleaseSandboxResponse2\xfc\x15\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3383,7 +3383,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04Logs\x12\x18.swarmnet.v1.LogsRequest\x1a\x15.swarmnet.v1.LogChunk\"\x05\x8a\xb5\x18\x01\x040\x01\x12H\n" +
 	"\x06Doctor\x12\x1a.swarmnet.v1.DoctorRequest\x1a\x1b.swarmnet.v1.DoctorResponse\"\x05\x8a\xb5\x18\x01\x04\x12>\n" +
 	"\x04Diff\x12\x18.swarmnet.v1.DiffRequest\x1a\x15.swarmnet.v1.NodeDiff\"\x05\x8a\xb5\x18\x01\x04\x12C\n" +
-	"\x05Trace\x12\x19.swarmnet.v1.TraceRequest\x1a\x16.swarmnet.v1.TraceStep\"\x05\x8a\xb5\x18\x01\x040\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\x05Trace\x12\x19.swarmnet.v1.TraceRequest\x1a\x16.swarmnet.v1.TraceStep\"\x05\x8a\xb5\x18\x01\x040\x01\x12J\n" +
+	"\aCapture\x12\x1b.swarmnet.v1.CaptureRequest\x1a\x19.swarmnet.v1.CaptureChunk\"\x05\x8a\xb5\x18\x01\x040\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_local_proto_rawDescOnce sync.Once
@@ -3456,11 +3457,13 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*ListNetworksRequest)(nil),      // 54: swarmnet.v1.ListNetworksRequest
 	(*ObjectRef)(nil),                // 55: swarmnet.v1.ObjectRef
 	(*EventsRequest)(nil),            // 56: swarmnet.v1.EventsRequest
-	(*Network)(nil),                  // 57: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 58: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 59: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 60: swarmnet.v1.Event
-	(*NodeDiff)(nil),                 // 61: swarmnet.v1.NodeDiff
+	(*CaptureRequest)(nil),           // 57: swarmnet.v1.CaptureRequest
+	(*Network)(nil),                  // 58: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 59: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 60: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 61: swarmnet.v1.Event
+	(*NodeDiff)(nil),                 // 62: swarmnet.v1.NodeDiff
+	(*CaptureChunk)(nil),             // 63: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
@@ -3528,43 +3531,45 @@ var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	1,  // 62: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
 	0,  // 63: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
 	4,  // 64: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	7,  // 65: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 66: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 67: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 68: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 69: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	57, // 70: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	58, // 71: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	57, // 72: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	59, // 73: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	50, // 74: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	20, // 75: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	50, // 76: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	50, // 77: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	50, // 78: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	50, // 79: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	50, // 80: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	50, // 81: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	26, // 82: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	24, // 83: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	38, // 84: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	30, // 85: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	41, // 86: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	43, // 87: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	50, // 88: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	50, // 89: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	50, // 90: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	38, // 91: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	35, // 92: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
-	35, // 93: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
-	35, // 94: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
-	60, // 95: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 96: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	2,  // 97: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	61, // 98: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 99: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	65, // [65:100] is the sub-list for method output_type
-	30, // [30:65] is the sub-list for method input_type
+	57, // 65: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
+	7,  // 66: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 67: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 68: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 69: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 70: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	58, // 71: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	59, // 72: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	58, // 73: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	60, // 74: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	50, // 75: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	20, // 76: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	50, // 77: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 78: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 79: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 80: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 81: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 82: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	26, // 83: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	24, // 84: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	38, // 85: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	30, // 86: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	41, // 87: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	43, // 88: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	50, // 89: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	50, // 90: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	50, // 91: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	38, // 92: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	35, // 93: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	35, // 94: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	35, // 95: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	61, // 96: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 97: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	2,  // 98: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	62, // 99: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 100: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	63, // 101: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
+	66, // [66:102] is the sub-list for method output_type
+	30, // [30:66] is the sub-list for method input_type
 	30, // [30:30] is the sub-list for extension type_name
 	30, // [30:30] is the sub-list for extension extendee
 	0,  // [0:30] is the sub-list for field type_name
@@ -3576,6 +3581,7 @@ func file_swarmnet_v1_local_proto_init() {
 		return
 	}
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_capture_proto_init()
 	file_swarmnet_v1_control_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_local_proto_msgTypes[33].OneofWrappers = []any{

@@ -54,6 +54,7 @@ const (
 	Local_Doctor_FullMethodName            = "/swarmnet.v1.Local/Doctor"
 	Local_Diff_FullMethodName              = "/swarmnet.v1.Local/Diff"
 	Local_Trace_FullMethodName             = "/swarmnet.v1.Local/Trace"
+	Local_Capture_FullMethodName           = "/swarmnet.v1.Local/Capture"
 )
 
 // LocalClient is the client API for Local service.
@@ -154,6 +155,8 @@ type LocalClient interface {
 	// Trace traces the path of a packet from a sandbox of this node, and streams the steps. It ends at the first step
 	// that fails.
 	Trace(ctx context.Context, in *TraceRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TraceStep], error)
+	// Capture streams the packets of a task or sandbox of this node. It needs no manager.
+	Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CaptureChunk], error)
 }
 
 type localClient struct {
@@ -547,6 +550,25 @@ func (c *localClient) Trace(ctx context.Context, in *TraceRequest, opts ...grpc.
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Local_TraceClient = grpc.ServerStreamingClient[TraceStep]
 
+func (c *localClient) Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CaptureChunk], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[5], Local_Capture_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[CaptureRequest, CaptureChunk]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Local_CaptureClient = grpc.ServerStreamingClient[CaptureChunk]
+
 // LocalServer is the server API for Local service.
 // All implementations must embed UnimplementedLocalServer
 // for forward compatibility.
@@ -645,6 +667,8 @@ type LocalServer interface {
 	// Trace traces the path of a packet from a sandbox of this node, and streams the steps. It ends at the first step
 	// that fails.
 	Trace(*TraceRequest, grpc.ServerStreamingServer[TraceStep]) error
+	// Capture streams the packets of a task or sandbox of this node. It needs no manager.
+	Capture(*CaptureRequest, grpc.ServerStreamingServer[CaptureChunk]) error
 	mustEmbedUnimplementedLocalServer()
 }
 
@@ -759,6 +783,9 @@ func (UnimplementedLocalServer) Diff(context.Context, *DiffRequest) (*NodeDiff, 
 }
 func (UnimplementedLocalServer) Trace(*TraceRequest, grpc.ServerStreamingServer[TraceStep]) error {
 	return status.Error(codes.Unimplemented, "method Trace not implemented")
+}
+func (UnimplementedLocalServer) Capture(*CaptureRequest, grpc.ServerStreamingServer[CaptureChunk]) error {
+	return status.Error(codes.Unimplemented, "method Capture not implemented")
 }
 func (UnimplementedLocalServer) mustEmbedUnimplementedLocalServer() {}
 func (UnimplementedLocalServer) testEmbeddedByValue()               {}
@@ -1368,6 +1395,17 @@ func _Local_Trace_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Local_TraceServer = grpc.ServerStreamingServer[TraceStep]
 
+func _Local_Capture_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(CaptureRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(LocalServer).Capture(m, &grpc.GenericServerStream[CaptureRequest, CaptureChunk]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Local_CaptureServer = grpc.ServerStreamingServer[CaptureChunk]
+
 // Local_ServiceDesc is the grpc.ServiceDesc for Local service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1522,6 +1560,11 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Trace",
 			Handler:       _Local_Trace_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Capture",
+			Handler:       _Local_Capture_Handler,
 			ServerStreams: true,
 		},
 	},
