@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// port is the resolver's real port. IANA has not assigned it, and the kernel does not choose it for clients.
-	port      = 60
+	// Port is the resolver's real port. IANA has not assigned it, and the kernel does not choose it for clients.
+	Port      = 60
 	tableName = "swarmnet_resolver"
 	// releasedWithin bounds the wait for the table of the sandbox's previous resolver.
 	releasedWithin = 3 * time.Second
@@ -32,7 +32,7 @@ const (
 // address to listen on, and a file that keeps the redirection until it is closed. If the kernel cannot redirect, the
 // address is asked itself and the file is nil.
 func Resolver(asked netip.AddrPort) (netip.AddrPort, *os.File, error) {
-	to := netip.AddrPortFrom(asked.Addr(), port)
+	to := netip.AddrPortFrom(asked.Addr(), Port)
 	for _, chain := range []nft.Chain{rewriting(asked, to), translating(asked, to)} {
 		keep, err := create(chain)
 		if !unsupported(err) {

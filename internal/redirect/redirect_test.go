@@ -18,7 +18,7 @@ import (
 // A query reaches the resolver, and not a server on the wildcard address, until the file is closed.
 func TestKernelRedirection(t *testing.T) {
 	asked := netip.MustParseAddrPort(swarmnet.ResolverAddr)
-	to := netip.AddrPortFrom(asked.Addr(), port)
+	to := netip.AddrPortFrom(asked.Addr(), Port)
 	for _, chain := range []nft.Chain{rewriting(asked, to), translating(asked, to)} {
 		t.Run(chain.Base.Type, func(t *testing.T) {
 			ns := kerneltest.NewNamespace(t)
