@@ -57,6 +57,7 @@ type Agent struct {
 	cutOff                  cutOffNodes
 	reach                   reach
 	leases                  leases
+	captures                captures
 	closing, draining       atomic.Bool // the steps of Shutdown
 	failing                 failures
 	managerErr              atomic.Pointer[error]  // why the manager on this node does not work
@@ -145,7 +146,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
-		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe,
+		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe, Capture: a.Capture,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: answerFloating, Journal: cfg.journalFile(),
 	})
