@@ -95,7 +95,7 @@ func summarise(m protoreflect.Message, out map[string]string) {
 		switch name := string(f.Name()); name {
 		case "spec", "start", "attachment", "container", "task",
 			"ref", "name", "sandbox", "service", "network", "image", "command", "entrypoint", "args", "user", "signal",
-			"role", "to", "force", "rotate", "unlisted", "kind", "dry_run":
+			"role", "to", "force", "rotate", "unlisted", "kind", "dry_run", "target":
 			switch {
 			case f.Message() == nil:
 				out[name] = fmt.Sprintf("%.*s", maxText, valueText(f, v))

@@ -1,0 +1,63 @@
+package daemon
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/internal/capture"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (s *localServer) Capture(req *pb.CaptureRequest, stream pb.Local_CaptureServer) error {
+	a, err := s.d.awaitAgent(stream.Context())
+	if err != nil {
+		return err
+	}
+	ref := req.GetTarget()
+	sb, err := s.find(a, ref)
+	if err != nil || taskOf(sb) != "" && sb.Spec.Name != ref && !strings.HasPrefix(string(sb.ID), ref) {
+		sb, err = taskInSlot(a, ref)
+	}
+	if err != nil {
+		return err
+	}
+	return capture.Run(stream.Context(), req, ownCapture{s, a, sb.ID}, stream.Send)
+}
+
+// taskInSlot returns the running task with a name such as web.1. A service's name finds none, because the node's tasks
+// would pass for the whole service.
+func taskInSlot(a *agent.Agent, name string) (swarmnet.Sandbox, error) {
+	for _, t := range a.Tasks() {
+		slot := strings.TrimSuffix(t.Spec.Name, "."+string(t.ID))
+		short := taskOf(t) + "." + swarmnet.ShortID(strings.TrimPrefix(slot, taskOf(t)+"."))
+		if t.State == swarmnet.SandboxRunning && (name == slot || name == short) {
+			return t, nil
+		}
+	}
+	return swarmnet.Sandbox{}, status.Errorf(codes.NotFound, "this node runs no task or sandbox %.100q", name)
+}
+
+// ownCapture is a task or sandbox of this node, as a capture.Target.
+type ownCapture struct {
+	s  *localServer
+	a  *agent.Agent
+	id swarmnet.TaskID
+}
+
+func (c ownCapture) Nodes() (map[swarmnet.NodeID]capture.Node, <-chan struct{}) {
+	sb, err := c.s.find(c.a, string(c.id))
+	if err != nil || sb.State == swarmnet.SandboxExited {
+		return nil, nil
+	}
+	self := capture.Node{Name: c.s.d.cfg.Hostname, Tasks: map[string]string{string(c.id): sb.Spec.Name}}
+	return map[swarmnet.NodeID]capture.Node{"": self}, nil
+}
+
+func (c ownCapture) Ask(ctx context.Context, _ swarmnet.NodeID, q *pb.CaptureQuestion) (*pb.CaptureAnswer, error) {
+	return c.a.Capture(ctx, q)
+}

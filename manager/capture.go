@@ -1,0 +1,136 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/capture"
+	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// minCaptureID is the shortest beginning of an id that names a target. A shorter word may be the name of a sandbox
+// that only its node knows.
+const minCaptureID = 6
+
+func (s diagnosisServer) Capture(req *pb.CaptureRequest, stream pb.Diagnosis_CaptureServer) error {
+	if err := s.m.Linearize(stream.Context()); err != nil {
+		return err
+	}
+	scope, err := findCaptureScope(s.m.View(), req.GetTarget())
+	if err != nil {
+		return err
+	}
+	ask, done := s.m.askNodes()
+	defer done()
+	return capture.Run(stream.Context(), req, captureTarget{scope, s.m, ask}, stream.Send)
+}
+
+// captureScope is one task, or the tasks of a service whose names have a prefix.
+type captureScope struct {
+	task    swarmnet.TaskID
+	service swarmnet.ServiceID
+	prefix  string
+}
+
+func findCaptureScope(v *state.State, ref string) (captureScope, error) {
+	if s, ok := v.ServiceByName(ref); ok {
+		return captureScope{service: s.ID}, nil
+	}
+	for t := range v.Tasks() {
+		switch id, ok := cutSlot(v, t, ref); {
+		case ok && id == "":
+			return captureScope{service: t.Service, prefix: strings.TrimSuffix(t.Name(), string(t.ID))}, nil
+		case ok && len(id) > 1 && strings.HasPrefix("."+string(t.ID), id):
+			return captureScope{task: t.ID}, nil
+		}
+	}
+	t, noTask := v.FindTask(ref)
+	s, noService := v.FindService(ref)
+	switch byID := len(ref) >= minCaptureID; {
+	case noTask == nil && (byID || t.Name() == ref):
+		return captureScope{task: t.ID}, nil
+	case noService == nil && byID:
+		return captureScope{service: s.ID}, nil
+	case noTask != nil && noTask.Code != state.NotFound:
+		return captureScope{}, controlapi.Rejection(state.Result{Err: noTask})
+	}
+	hint, nearest := "a sandbox without a network of the cluster is known only on its node", 3
+	for s := range v.Services() {
+		if strings.HasPrefix(ref, s.Spec.Name+".") {
+			hint, nearest = "see `swarmnet service ps "+s.Spec.Name+"`", 0
+		} else if d := spelling.Distance(fmt.Sprintf("%.100s", ref), s.Spec.Name); d < nearest {
+			hint, nearest = "did you mean "+s.Spec.Name+"?", d
+		}
+	}
+	return captureScope{}, status.Errorf(codes.NotFound, "there is no service, task or sandbox %.100q: %s", ref, hint)
+}
+
+// cutSlot returns the rest of ref behind SERVICE.SLOT of a task, or behind SERVICE.NODE for a global service. Services
+// and nodes may have their names or ids, as in the forms of `service ps`.
+func cutSlot(v *state.State, t swarmnet.Task, ref string) (rest string, ok bool) {
+	if rest, ok = strings.CutPrefix(ref, t.ServiceName+"."); !ok {
+		rest, ok = strings.CutPrefix(ref, string(t.Service)+".")
+	}
+	if !ok || t.Standalone() {
+		return "", false
+	}
+	slots := []string{fmt.Sprint(t.Slot)}
+	if n, _ := v.Node(t.Node); t.Slot == 0 {
+		slots = []string{string(t.Node), swarmnet.ShortID(t.Node), n.Name()}
+	}
+	for _, slot := range slots {
+		if strings.HasPrefix(rest+".", slot+".") {
+			return rest[len(slot):], true
+		}
+	}
+	return "", false
+}
+
+// captureTarget implements capture.Target.
+type captureTarget struct {
+	captureScope
+	m   *Manager
+	ask askFunc
+}
+
+func (c captureTarget) Nodes() (map[swarmnet.NodeID]capture.Node, <-chan struct{}) {
+	changed := c.m.Changed()
+	v, nodes := c.m.View(), map[swarmnet.NodeID]capture.Node{}
+	add := func(t swarmnet.Task) {
+		n, placed := v.Node(t.Node)
+		if !placed || t.Status.State.Terminal() || !strings.HasPrefix(t.Name(), c.prefix) {
+			return
+		}
+		if _, has := nodes[n.ID]; !has {
+			nodes[n.ID] = capture.Node{Name: n.Name(), Tasks: map[string]string{}}
+		}
+		nodes[n.ID].Tasks[string(t.ID)] = t.Name()
+	}
+	if t, ok := v.Task(c.task); ok && !t.Status.State.Terminal() {
+		add(t)
+	} else if _, ok := v.Service(c.service); ok {
+		for t := range v.TasksByService(c.service) {
+			add(t)
+		}
+	} else {
+		return nil, changed
+	}
+	return nodes, changed
+}
+
+func (c captureTarget) Ask(ctx context.Context, id swarmnet.NodeID, q *pb.CaptureQuestion) (*pb.CaptureAnswer, error) {
+	n, _ := c.m.View().Node(id)
+	if n.Status.State != swarmnet.NodeReady {
+		return nil, fmt.Errorf("it is %s", n.Status.State)
+	}
+	a, err := c.ask(ctx, n, &pb.Question{What: &pb.Question_Capture{Capture: q}})
+	return a.GetCapture(), err
+}
