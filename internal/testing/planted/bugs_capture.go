@@ -1,0 +1,24 @@
+package main
+
+// captureBugs are bugs in captures and in the dashboard.
+func captureBugs() []Bug {
+	return []Bug{{
+		Name: "capture-unordered", File: "internal/capture/collect.go",
+		Old:  "c.file.release(time.Now().Add(-holdFor))",
+		New:  "c.file.release(time.Now())",
+		Test: Test{"internal/capture", "TestAllPacketsArriveInOrder"},
+		Why:  "An answer stands before its request from a distant node.",
+	}, {
+		Name: "capture-fills-the-session", File: "internal/capture/fetch.go",
+		Old:  "time.After(min(took, time.Second))",
+		New:  "time.After(0)",
+		Test: Test{"internal/capture", "TestAFloodUses"},
+		Why:  "On a slow link, every heartbeat waits behind packets.",
+	}, {
+		Name: "capture-exceeds-its-size", File: "internal/capture/file.go",
+		Old:  "limit != 0 && size > limit",
+		New:  "limit != 0 && f.size > limit",
+		Test: Test{"internal/capture", "TestCountAndSize"},
+		Why:  "The file is larger than --max-size.",
+	}}
+}
