@@ -37,6 +37,7 @@ type feed struct {
 	mu      sync.Mutex
 	events  []*pb.Event
 	drift   map[string]*pb.NodeDrift // by node id
+	flows   tables
 	tables  tables
 	changed chan struct{} // closed when tables is replaced
 }
@@ -85,14 +86,16 @@ func (f *feed) follow(ctx context.Context) error {
 	})
 	streams.Go(func() { repeat(ctx, f.followEvents) })
 	streams.Go(func() { repeat(ctx, f.followDrift) })
+	streams.Go(func() { f.followFlows(ctx) })
+	var known findings
 	for last := (*snapshot)(nil); last == nil || !outdated.Load(); {
 		start := time.Now()
 		now, err := f.api.read(ctx, last)
 		if err != nil || last != nil && (now.id != last.id || now.epoch != last.epoch) {
 			return err
 		}
-		if tasks.fill(now, now != last) {
-			f.objects = now.tables()
+		if found := f.api.examine(ctx); tasks.fill(now, now != last) || !found.equal(known) {
+			f.objects, known = now.tables(found), found
 		}
 		last = now
 		f.revision.Store(now.revision)
@@ -103,12 +106,13 @@ func (f *feed) follow(ctx context.Context) error {
 	return nil
 }
 
-// publish replaces the tables by objects, the events and the error of the last read.
+// publish replaces the tables by objects, the flows, the events and the error of the last read.
 func (f *feed) publish(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	t := tables{}
 	maps.Copy(t, f.objects)
+	maps.Copy(t, f.flows)
 	t.put("feed", "self", object{"error": status.Convert(err).Message()})
 	for _, e := range f.events {
 		t.put("event", fmt.Sprint(e.GetRevision(), "-", e.GetRemaining()), eventOf(e))

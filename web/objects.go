@@ -7,20 +7,21 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/compose"
 	"github.com/swarmnet/swarmnet/ipam"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // object is an object for the page's script. Its ids are short, and its times are Unix milliseconds. Commands,
-// environments and labels are left out, because they may contain secrets.
+// environments and labels other than the stack are left out, because they may contain secrets.
 type object = map[string]any
 
 func short[T ~string](id T) string { return swarmnet.ShortID(id) }
 
 // tables converts the snapshot to the objects of the page.
-func (s *snapshot) tables() tables {
+func (s *snapshot) tables(fs findings) tables {
 	t := tables{}
+	fs.addTo(t)
 	cluster := object{"id": short(s.id)}
 	if !s.asOf.IsZero() {
 		cluster["asOf"] = s.asOf.UnixMilli()
@@ -29,17 +30,17 @@ func (s *snapshot) tables() tables {
 	nodes := map[swarmnet.NodeID]swarmnet.Node{}
 	for _, n := range s.nodes {
 		nodes[n.ID] = n
-		t.put("node", short(n.ID), s.node(n))
+		t.put("node", short(n.ID), s.node(n, fs))
 	}
 	for _, service := range s.services {
-		t.put("service", short(service.ID), serviceOf(service))
+		t.put("service", short(service.ID), serviceOf(service, fs))
 	}
 	for _, a := range s.floating {
-		t.put("address", short(a.ID), addressOf(a))
+		t.put("address", short(a.ID), addressOf(a, fs))
 	}
 	held := s.heldAddrs()
 	for _, n := range s.networks {
-		t.put("network", short(n.ID), networkOf(n, held[n.ID]))
+		t.put("network", short(n.ID), networkOf(n, held[n.ID], fs))
 	}
 	endpoints := map[swarmnet.TaskID][]swarmnet.Endpoint{}
 	for _, e := range s.endpoints {
@@ -53,7 +54,7 @@ func (s *snapshot) tables() tables {
 	return t
 }
 
-func (s *snapshot) node(n swarmnet.Node) object {
+func (s *snapshot) node(n swarmnet.Node, fs findings) object {
 	var manager *pb.ManagerStatus
 	if i := slices.IndexFunc(s.managers, func(m *pb.ManagerStatus) bool { return m.GetNode() == string(n.ID) }); i >= 0 {
 		manager = s.managers[i]
@@ -63,7 +64,7 @@ func (s *snapshot) node(n swarmnet.Node) object {
 		degraded = append(degraded, object{"published": p.Published, "protocol": p.Protocol.String()})
 	}
 	d := n.Description
-	return nodeHealth(n, manager).addTo(object{
+	return fs.judge("node", short(n.ID), nodeHealth(n)).addTo(object{
 		"name": n.Name(), "role": n.Spec.Role.String(), "availability": n.Spec.Availability.String(),
 		"ready": n.Status.State == swarmnet.NodeReady, "since": n.Status.Since.UnixMilli(), "degraded": degraded,
 		"leader": manager.GetLeader(), "voter": manager != nil && !manager.GetLearner(),
@@ -73,7 +74,7 @@ func (s *snapshot) node(n swarmnet.Node) object {
 	})
 }
 
-func serviceOf(s serviceWithStatus) object {
+func serviceOf(s serviceWithStatus, fs findings) object {
 	ports, networks := []object{}, []object{}
 	for _, p := range s.Ports {
 		ports = append(ports, object{
@@ -84,23 +85,20 @@ func serviceOf(s serviceWithStatus) object {
 	for _, a := range s.Spec.Networks {
 		networks = append(networks, object{"id": short(a.Network), "vips": s.VIPOn(a.Network), "aliases": a.Aliases})
 	}
-	return serviceHealth(s).addTo(object{
+	return fs.judge("service", short(s.ID), serviceHealth(s)).addTo(object{
 		"name": s.Spec.Name, "mode": s.Spec.Mode.String(), "running": s.Running, "desired": s.Desired,
 		"ports": ports, "networks": networks, "checked": s.Spec.Task.Health != nil, "update": s.Update.Message,
-		"balancing": balancingOf(s.Spec),
+		"balancing": balancingOf(s.Spec), "stack": s.Spec.Labels[compose.LabelStack],
 	})
 }
 
-func addressOf(a swarmnet.FloatingAddress) object {
+func addressOf(a swarmnet.FloatingAddress, fs findings) object {
 	h := health{level: good, state: "held"}
 	holder, held := a.Holder()
-	switch problem := ops.FloatingProblem(a); {
-	case !held:
-		h.report(failed, "no holder", problem)
-	case problem != "":
-		h.report(warning, "in doubt", problem)
+	if !held {
+		h = health{level: warning, state: "no holder"}
 	}
-	return h.addTo(object{
+	return fs.judge("address", short(a.ID), h).addTo(object{
 		"name": a.Spec.Name, "ips": a.Spec.IPs, "constraints": a.Spec.Constraints,
 		"node": short(holder.Node), "interface": holder.Interface, "since": holder.Since.UnixMilli(),
 	})
@@ -163,13 +161,11 @@ func (s *snapshot) heldAddrs() map[swarmnet.NetworkID][]netip.Addr {
 	return held
 }
 
-func networkOf(n swarmnet.Network, held []netip.Addr) object {
+func networkOf(n swarmnet.Network, held []netip.Addr, fs findings) object {
 	h, subnets := health{level: good, state: "ready"}, []object{}
 	room := ipam.RoomAmong(n, held)
-	if n.Allocated() {
-		h.checkRoom(n.Spec.Name, room)
-	} else {
-		h.report(warning, "pending", "It has no subnet yet.")
+	if !n.Allocated() {
+		h = health{level: busy, state: "pending"}
 	}
 	for _, sub := range n.Subnets {
 		used, free := ipam.Usage(sub, held)
@@ -178,7 +174,7 @@ func networkOf(n swarmnet.Network, held []netip.Addr) object {
 			"adding": sub.Adding, "removing": sub.Removing,
 		})
 	}
-	return h.addTo(object{
+	return fs.judge("network", short(n.ID), h).addTo(object{
 		"name": n.Spec.Name, "driver": n.Spec.Driver, "vni": uint32(n.VNI), "subnets": subnets,
 		"ingress": n.Spec.Ingress, "internal": n.Spec.Internal, "attachable": n.Spec.Attachable,
 		"encrypted": n.Encrypted, "multicast": n.Spec.Multicast, "used": room.Used, "free": room.Free,

@@ -13,8 +13,6 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
-
-	"github.com/swarmnet/swarmnet/ipam"
 )
 
 func TestWhoMayRequestWhat(t *testing.T) {
@@ -94,11 +92,27 @@ func TestFeedEndsWithItsLastReader(t *testing.T) {
 	}
 }
 
-func TestFullNetworksAreProblems(t *testing.T) {
-	for free, want := range map[float64]level{11: good, 10: warning, 0: failed} {
-		h := health{level: good}
-		if h.checkRoom("app", ipam.Room{Used: 100 - free, Free: free}); h.level != want {
-			t.Errorf("%v of 100 are free: %v, want %v", free, h.level, want)
+func TestFindingsMarkTheirObjects(t *testing.T) {
+	fs := findings{list: []finding{
+		{About: "node", Object: "a"}, {About: "service", Object: "a"},
+		{About: "service", Object: "b", Wrong: true}, {About: "service", Object: "b"},
+	}}
+	fine, starting := health{level: good, state: "fine"}, health{level: busy, state: "starting", ifFaulty: "down"}
+	for _, c := range []struct {
+		kind, id string
+		plain    health
+		want     string
+	}{
+		{"node", "a", fine, "good fine"},
+		{"node", "b", fine, "good fine"},
+		{"service", "a", fine, "warning warning"},
+		{"service", "b", fine, "failed faulty"},
+		{"service", "a", starting, "warning starting"},
+		{"service", "b", starting, "failed down"},
+		{"service", "c", starting, "busy starting"},
+	} {
+		if h := fs.judge(c.kind, c.id, c.plain); h.level.String()+" "+h.state != c.want {
+			t.Errorf("%+v: %+v", c, h)
 		}
 	}
 }

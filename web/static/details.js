@@ -1,30 +1,34 @@
-// The details of one task, service, node, network or floating address.
+// The details of one task, service, node, network or floating address, and of a part of the map.
 
 import { h } from "./dom.js";
+import { findingsOf } from "./findings.js";
+import { partOfMap } from "./map.js";
 import { all, changed, events, get, outage, tasksOf } from "./model.js";
 import {
-  badge, blocks, count, empty, eventList, hostPort, limited, link, mono, number, portText, role, spaced, table,
-  worstFirst,
+  badge, blocks, count, empty, eventList, hostPort, limited, link, mono, number, onMap, portText, role, section,
+  spaced, table, worstFirst,
 } from "./parts.js";
+import { flows, party, trafficOf } from "./traffic.js";
 
-export const views = new Map(Object.entries({ task, service, node, network, address }));
+export const views = new Map(Object.entries({ task, service, node, network, address, flows, party }));
 
 export function details(kind, id, close) {
-  const o = get(kind, id);
+  const ofMap = kind === "flows" || kind === "party";
+  const o = ofMap ? partOfMap(id) : get(kind, id);
   return h("div.sheet", { key: id },
     h("header",
-      h("div", h("p.dim", kind, " ", mono(id)), h("h2", { id: "title" }, o?.name ?? "Not found")),
-      o && badge(o),
+      h("div", h("p.dim", ofMap ? "last hour" : [kind, " ", mono(id)]),
+        h("h2", { id: "title" }, o?.name ?? "Not found")),
+      o?.state && badge(o),
       h("button.close", { onclick: close, "aria-label": "Close" }, "×")),
     outage() && h("p.banner.failed", outage().title, ": these details may be out of date."),
-    !o ? empty(`This ${kind} has been stopped or removed.`) : [
-      o.reasons.length > 0 && h(`div.banner.${o.level}`, o.reasons.map((reason) => h("p", reason))),
+    !o ? empty(ofMap ? "This is not on the map." : `This ${kind} has been stopped or removed.`) : [
+      findingsOf(o),
       views.get(kind)(o),
-      section("Events", eventList(`events ${id}`, events().filter((e) => e.object === id))),
+      !ofMap && section("Events", eventList(`events ${id}`, events().filter((e) => e.object === id))),
     ]);
 }
 
-const section = (title, ...content) => h("section", { key: title }, h("h3", title), content);
 const date = (ms) => ms > 0 && new Date(ms).toLocaleString();
 const facts = (rows) =>
   h("dl.facts", Object.entries(rows).map(([name, value]) => value && [h("dt", name), h("dd", [value])]));
@@ -145,7 +149,7 @@ function tasks(owner, columns) {
   const ended = tasksOf(owner).filter((t) => t.ended).sort((a, b) => b.since - a.since);
   return [
     taskTable("Tasks", owner, tasksOf(owner).filter((t) => !t.ended), columns),
-    taskTable("Ended tasks", owner, ended, { Reason: (t) => t.reasons[0] }),
+    taskTable("Ended tasks", owner, ended, { Reason: (t) => t.message }),
   ];
 }
 
@@ -156,12 +160,14 @@ function service(s) {
   ];
   return [
     facts({
+      Stack: s.stack && h("a", onMap(`stack:${s.stack}`), s.stack),
       Mode: s.mode,
       Tasks: `${s.running} of ${s.desired} running`,
       "Health check": s.checked ? "yes" : "none: a running process counts as healthy",
       Balancing: s.balancing,
       "Last update": s.update,
     }),
+    trafficOf(s),
     ways.length > 0 && section("Reached from", ways),
     tasks(s, { Node: nodeOf }),
   ];

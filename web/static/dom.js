@@ -25,7 +25,7 @@ export function render(parent, ...children) {
   }
   let next = parent.firstChild;
   for (const [id, child] of wanted) {
-    const node = kept.get(id) ?? (child.tag ? document.createElement(child.tag) : new Text());
+    const node = kept.get(id) ?? (child.tag ? create(child.tag, parent) : new Text());
     if (child.tag) {
       setAttributes(node, rendered.get(node)?.attributes ?? {}, child.attributes);
       render(node, child.children);
@@ -38,11 +38,15 @@ export function render(parent, ...children) {
   }
 }
 
+const create = (tag, parent) =>
+  document.createElementNS(tag === "svg" ? "http://www.w3.org/2000/svg" : parent.namespaceURI, tag);
+
 function setAttributes(element, before, now) {
   for (const name of Object.keys({ ...before, ...now })) {
     const value = now[name] ?? false;
     if (value === (before[name] ?? false)) continue;
     if (name.startsWith("on")) element[name] = value;
+    else if (name === "style") element.style.cssText = value; // the page's policy forbids the attribute
     else if (value === false) element.removeAttribute(name);
     else element.setAttribute(name, value);
   }

@@ -1,10 +1,11 @@
 // Draws the page whenever the cluster, the search or the address changes. The address #KIND/ID opens details.
 
 import { details, forgetQuestion, views } from "./details.js";
-import { render } from "./dom.js";
-import { changed, connect, connection, get, outage } from "./model.js";
-import { overview, problems } from "./overview.js";
-import { badge, count } from "./parts.js";
+import { h, render } from "./dom.js";
+import { problems } from "./findings.js";
+import { changed, connect, connection, get, outage, setting } from "./model.js";
+import { overview } from "./overview.js";
+import { badge, count, goTo } from "./parts.js";
 
 const element = (id) => document.getElementById(id);
 const search = element("search");
@@ -17,6 +18,8 @@ function draw() {
   const trouble = out?.title ?? (problems().length > 0 && count(problems().length, "problem"));
   document.title = trouble ? `${trouble} · swarmnet` : "swarmnet";
   document.body.classList.toggle("outdated", Boolean(out));
+  render(element("views"), Object.entries({ Overview: null, Map: "map" }).map(([title, view]) =>
+    h("a", { ...goTo({ view, around: null }), "aria-current": setting("view") === view && "page" }, title)));
   render(element("cluster"), cluster && `cluster ${cluster.id}`);
   render(element("connection"), badge(
     out ? { level: "failed", state: "out of date" }
@@ -35,7 +38,7 @@ function draw() {
 }
 
 function closeDetails() {
-  history.pushState(null, "", location.pathname);
+  history.pushState(null, "", location.pathname + location.search);
   changed();
 }
 
@@ -58,6 +61,8 @@ addEventListener("keydown", (event) => {
     search.select();
   }
 });
+addEventListener("popstate", changed);
+addEventListener("resize", changed);
 search.addEventListener("input", changed);
 dialog.addEventListener("cancel", closeDetails);
 dialog.addEventListener("mousedown", (event) => {

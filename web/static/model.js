@@ -10,12 +10,12 @@ export let connection = "connecting"; // or "open" or "lost"
 // changed has the page drawn again.
 export const changed = () => dispatchEvent(new Event("changed"));
 
-function cached(key, compute) {
+export function cached(key, compute) {
   if (!cache.has(key)) cache.set(key, compute());
   return cache.get(key);
 }
 
-const { compare } = new Intl.Collator("en", { numeric: true });
+export const { compare } = new Intl.Collator("en", { numeric: true });
 
 export const get = (kind, id) => tables[kind]?.get(id);
 
@@ -26,6 +26,9 @@ export const all = (kind) =>
 // tasksOf returns the tasks of a node or a service, including ended ones.
 export const tasksOf = ({ kind, id }) =>
   cached(`tasks by ${kind}`, () => Map.groupBy(all("task"), (t) => t[kind])).get(id) ?? [];
+
+// setting returns a parameter of the page's address, or null.
+export const setting = (name) => new URLSearchParams(location.search).get(name);
 
 // events returns the events of the cluster and the drift of the nodes, newest first.
 export const events = () => cached("events and drift", () => {

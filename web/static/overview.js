@@ -1,16 +1,16 @@
 // The overview: problems, totals, services, nodes, networks and events.
 
 import { h } from "./dom.js";
-import { all, events, get, outage, tasksOf } from "./model.js";
+import { problemList } from "./findings.js";
+import { map } from "./map.js";
+import { all, events, get, outage, setting, tasksOf } from "./model.js";
 import {
-  badge, blocks, count, empty, eventList, href, limited, link, meter, mono, number, portText, role, severity, spaced,
-  sum, table, worstFirst,
+  badge, blocks, count, empty, eventList, href, limited, link, meter, mono, number, onMap, portText, role, severity,
+  spaced, sum, table, worstFirst,
 } from "./parts.js";
 
 const namedTasksUpTo = 100; // more tasks are drawn as squares
 const tasksPerNode = 120;
-
-export const problems = () => worstFirst(["node", "service", "network", "address"].flatMap(all).filter(severity));
 
 export function overview(query) {
   const out = outage();
@@ -18,9 +18,10 @@ export function overview(query) {
     h("section.banner.failed", { id: "outage", role: "alert" }, h("h2", out.title), h("p", out.text));
   if (!get("cluster", "self")) return banner || empty("Reading the cluster…");
   const search = searchFor(query);
+  if (setting("view") === "map") return [banner, problemList(2), map(search)];
   return [
     banner,
-    problemList(),
+    problemList(5),
     totals(),
     h("div.columns",
       h("div.stack", services(search), addresses(search), nodes(search), networks(search)),
@@ -36,6 +37,7 @@ function searchFor(query) {
   const hasID = (o) => words[0].length >= 6 && o.id.startsWith(words[0].slice(0, o.id.length));
   const matches = (o, ...texts) => has(o.name, o.state, ...texts) || hasID(o);
   return {
+    words,
     has,
     matches,
     task: (t) => !t.ended && matches(t, get("node", t.node)?.name, Object.values(t.addrs)),
@@ -60,15 +62,6 @@ function eventCard(search) {
   const seen = new Set();
   const last = events().filter((e) => e.kind !== "task" || !seen.has(e.object) && seen.add(e.object));
   return card("Events", "", eventList("events", last.filter((e) => search.has(e.kind, e.name, e.action, e.detail))));
-}
-
-function problemList() {
-  const list = problems();
-  const item = (o) => h("li", { key: o.id },
-    h("span", h("span.dim", o.kind, " "), link(o)), badge(o), h("span.reason", o.reasons.join(" · ")));
-  return list.length > 0 && h(`section.banner.${list[0].level}`, { id: "problems" },
-    h("h2", { "aria-live": "polite" }, count(list.length, "problem")),
-    limited("problems", list, 6, (shown) => h("ul", shown.map(item))));
 }
 
 function totals() {
@@ -100,12 +93,13 @@ function services(search) {
   const networksOf = (s) => s.networks.map((n) => get("network", n.id));
   const found = all("service").filter((s) =>
     search.matches(s, s.ports.map(portText), s.networks.map((n) => n.vips), networksOf(s).map((n) => n?.name)) ||
-    tasksOf(s).some(search.task));
+    search.has(s.stack) || tasksOf(s).some(search.task));
   const port = (p) => all("node").some((n) => blocks(n, p))
     ? h("span.badge.mono.warning", { title: "Not published on every node" }, portText(p))
     : mono(portText(p));
   return listCard("Services", "service", found, 10, (shown) => table(shown, {
-    Name: (s) => spaced(link(s), s.mode !== "replicated" && h("span.tag", s.mode)),
+    Name: (s) => spaced(link(s), s.mode !== "replicated" && h("span.tag", s.mode),
+      s.stack && h("a.tag", onMap(`stack:${s.stack}`), `stack ${s.stack}`)),
     Health: badge,
     Tasks: (s) => h("span.gauge", meter(s.level, s.running, s.desired, "Running"), `${s.running} / ${s.desired}`),
     "Published ports": (s) => s.ports.length > 0 && spaced(s.ports.map(port)),

@@ -17,6 +17,26 @@ export const spaced = (...items) => h("span.spaced", items);
 export const empty = (text) => h("p.empty", text);
 export const role = (node) => (node.leader ? "leader" : node.role);
 
+export const section = (title, ...content) => h("section", { key: title }, h("h3", title), content);
+
+// goTo returns the attributes of a link that changes settings without loading the page. null removes a setting.
+export function goTo(settings) {
+  const merged = { ...Object.fromEntries(new URLSearchParams(location.search)), ...settings };
+  const target = `?${new URLSearchParams(Object.entries(merged).filter(([, value]) => value))}`;
+  const onclick = (event) => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    history.pushState(null, "", target);
+    changed();
+  };
+  return { href: target, onclick };
+}
+
+export const onMap = (key) => goTo({ view: "map", around: key, failed: null });
+
+// withCode shows the parts of a text between backquotes as code.
+export const withCode = (text) => text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? h("code.mono", part) : part));
+
 export const severity = (o) => ({ failed: 2, warning: 1 })[o.level] ?? 0;
 export const worstFirst = (list) => list.toSorted((a, b) => severity(b) - severity(a));
 
@@ -63,7 +83,7 @@ function describe(e, object) {
   const level = ["failed", "rejected", "orphaned", "down"].includes(state) ? "failed" : "idle";
   if (e.kind !== "task") return state && state !== "ready" ? { level, verb: state } : { level, verb, detail: e.detail };
   const stopping = state === "running" && /desired=(draining|shutdown|remove)/.test(rest);
-  return { level, verb: stopping ? "stopping" : state ?? verb, detail: level === "failed" && object?.reasons[0] };
+  return { level, verb: stopping ? "stopping" : state ?? verb, detail: level === "failed" && object?.message };
 }
 
 function event(e) {
