@@ -160,6 +160,9 @@ func compatible(have, want Table) bool {
 			if h.Name != w.Name {
 				continue
 			}
+			if h.Dynamic != w.Dynamic {
+				return false
+			}
 			if typeOf := w.sources(); h.Key.Len != w.Key.Len || h.Data.Len != w.Data.Len || h.Verdict != w.Verdict || typeOf != "" && typeOf != h.sourced() {
 				return false
 			}

@@ -54,3 +54,14 @@ func TCPAcknowledges() Part {
 			compare(expr.CmpOpNeq, []byte{0}))...)
 	}
 }
+
+// TCPOpens is `tcp flags & (syn | ack) == syn`: the first segment of a connection.
+func TCPOpens() Part {
+	const flagsAt, syn, ack = 13, 0x02, 0x10
+	return func(f Family) [][]byte {
+		return append(L4Proto(unix.IPPROTO_TCP)(f), build(f,
+			&expr.Payload{DestRegister: reg0, Base: expr.PayloadBaseTransportHeader, Offset: flagsAt, Len: 1},
+			&expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: 1, Mask: []byte{syn | ack}, Xor: []byte{0}},
+			compare(expr.CmpOpEq, []byte{syn}))...)
+	}
+}

@@ -129,12 +129,18 @@ func (c *Conn) observeSets(t *Table) error {
 		} else {
 			s.Data.Magic = dataType
 		}
+		if flags&unix.NFT_SET_EVAL != 0 {
+			s.Dynamic = u32(find(body, unix.NFTA_SET_DESC, unix.NFTA_SET_DESC_SIZE))
+		}
 		t.Sets = append(t.Sets, s)
 	}, text(unix.NFTA_SET_TABLE, t.Name))
 	if err != nil {
 		return err
 	}
 	for _, s := range t.Sets {
+		if s.Dynamic > 0 {
+			continue
+		}
 		if err := c.observeElems(t, s); err != nil {
 			return err
 		}

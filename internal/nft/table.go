@@ -45,6 +45,9 @@ type Set struct {
 	HostOrder bool
 	// Timeout is the time after which the kernel removes a new element of a set, or 0. It is not observed.
 	Timeout time.Duration
+	// Dynamic is the capacity of a set that rules fill, or 0. Such a set needs a Timeout. Its elements are not
+	// observed, and so they are no difference.
+	Dynamic uint32
 	// typeOf has the observed sources.
 	typeOf string
 	// Elems has the data by key. Both have the kernel's register format: each field is padded to a multiple of 4

@@ -60,6 +60,9 @@ func (s Set) flags() uint32 {
 	if s.Verdict || s.Data.Len > 0 {
 		return unix.NFT_SET_MAP
 	}
+	if s.Dynamic > 0 {
+		return unix.NFT_SET_TIMEOUT | unix.NFT_SET_EVAL
+	}
 	if s.Timeout > 0 {
 		return unix.NFT_SET_TIMEOUT
 	}
@@ -110,6 +113,8 @@ func addSetMessage(t Table, s Set, id uint32) message {
 		a = append(a, num(unix.NFTA_SET_DATA_TYPE, unix.NFT_DATA_VERDICT))
 	case s.Data.Len > 0:
 		a = append(a, num(unix.NFTA_SET_DATA_TYPE, s.Data.Magic), num(unix.NFTA_SET_DATA_LEN, s.Data.Len))
+	case s.Dynamic > 0:
+		a = append(a, s.dynamicAttrs()...)
 	}
 	if user := s.userData(); user != "" {
 		a = append(a, attr(unix.NFTA_SET_USERDATA, []byte(user)))
