@@ -9,6 +9,7 @@ package swarmnetv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -25,7 +26,16 @@ const (
 type ListFlowsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Join the tasks of each service, and all outside addresses, into one party each.
-	ByService     bool `protobuf:"varint,1,opt,name=by_service,json=byService,proto3" json:"by_service,omitempty"`
+	ByService bool `protobuf:"varint,1,opt,name=by_service,json=byService,proto3" json:"by_service,omitempty"`
+	// Only connections that began within this time before now. Those of up to a minute earlier may be included. Default
+	// for ListFlows: an hour, which is the most. Default for WatchFlows: 0.
+	Since *durationpb.Duration `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	// Filters as KEY=VALUE, like those of `swarmnet flows`. A flow must match one value of each key.
+	Filters []string `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
+	// Most flows in a report, up to 10,000. Default 2,000.
+	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Set Flow.source, and keep flows with different sources apart.
+	BySource      bool `protobuf:"varint,5,opt,name=by_source,json=bySource,proto3" json:"by_source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,13 +77,43 @@ func (x *ListFlowsRequest) GetByService() bool {
 	return false
 }
 
+func (x *ListFlowsRequest) GetSince() *durationpb.Duration {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ListFlowsRequest) GetFilters() []string {
+	if x != nil {
+		return x.Filters
+	}
+	return nil
+}
+
+func (x *ListFlowsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListFlowsRequest) GetBySource() bool {
+	if x != nil {
+		return x.BySource
+	}
+	return false
+}
+
 // FlowReport has the connections that the nodes have counted.
 type FlowReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The flows.
+	// The flows, ordered by their names. In WatchFlows, they have the connections since the last report.
 	Flows []*Flow `protobuf:"bytes,1,rep,name=flows,proto3" json:"flows,omitempty"`
 	// One line for each node that has not answered, and for each kind of traffic that was not counted.
-	Gaps          []string `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Gaps []string `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// There were more flows than the limit. Those within the cluster are kept first: failed ones, then the largest.
+	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -122,6 +162,13 @@ func (x *FlowReport) GetGaps() []string {
 	return nil
 }
 
+func (x *FlowReport) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
 // Flow counts the connections from one party to a port of another.
 type Flow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -131,14 +178,16 @@ type Flow struct {
 	To *FlowParty `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	// "tcp", "udp" or "sctp".
 	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	// Port of the server.
+	// Port of the server. For a published port without a backend, it is the published one.
 	Port uint32 `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
 	// "accepted", "refused" (by a policy) or "no-backend".
 	Verdict string `protobuf:"bytes,5,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// Number of connections.
 	Connections uint64 `protobuf:"varint,6,opt,name=connections,proto3" json:"connections,omitempty"`
 	// Start of the last one.
-	Last          *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
+	Last *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
+	// The entry of a policy that admits the client: a service or an address. Empty: there is none, or by_source is not set.
+	Source        string `protobuf:"bytes,8,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,15 +271,24 @@ func (x *Flow) GetLast() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Flow) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
 // FlowParty is one end of a flow.
 type FlowParty struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "service", "task", "sandbox", "node" or "outside".
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Its name, or an outside address.
+	// Its name, or an outside address. "outside" stands for all of these, and "(others)" for those beyond a limit.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Name of its service. Empty: it has none.
-	Service       string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	// Name of its node. Empty for a service and outside.
+	Node          string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,9 +344,19 @@ func (x *FlowParty) GetService() string {
 	return ""
 }
 
+func (x *FlowParty) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 // FlowsQuestion asks a node for its flows.
 type FlowsQuestion struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Request *ListFlowsRequest      `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	// Only connections that the node has read after the answer with this cursor.
+	Cursor        int64 `protobuf:"varint,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,9 +391,25 @@ func (*FlowsQuestion) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_flows_proto_rawDescGZIP(), []int{4}
 }
 
+func (x *FlowsQuestion) GetRequest() *ListFlowsRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *FlowsQuestion) GetCursor() int64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
 // FlowsAnswer has the flows of a node.
 type FlowsAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Report        *FlowReport            `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	Cursor        int64                  `protobuf:"varint,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,18 +444,37 @@ func (*FlowsAnswer) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_flows_proto_rawDescGZIP(), []int{5}
 }
 
+func (x *FlowsAnswer) GetReport() *FlowReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *FlowsAnswer) GetCursor() int64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
 var File_swarmnet_v1_flows_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_flows_proto_rawDesc = "" +
 	"\n" +
-	"\x17swarmnet/v1/flows.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"1\n" +
+	"\x17swarmnet/v1/flows.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaf\x01\n" +
 	"\x10ListFlowsRequest\x12\x1d\n" +
 	"\n" +
-	"by_service\x18\x01 \x01(\bR\tbyService\"I\n" +
+	"by_service\x18\x01 \x01(\bR\tbyService\x12/\n" +
+	"\x05since\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05since\x12\x18\n" +
+	"\afilters\x18\x03 \x03(\tR\afilters\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x1b\n" +
+	"\tby_source\x18\x05 \x01(\bR\bbySource\"g\n" +
 	"\n" +
 	"FlowReport\x12'\n" +
 	"\x05flows\x18\x01 \x03(\v2\x11.swarmnet.v1.FlowR\x05flows\x12\x12\n" +
-	"\x04gaps\x18\x02 \x03(\tR\x04gaps\"\xf6\x01\n" +
+	"\x04gaps\x18\x02 \x03(\tR\x04gaps\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x8e\x02\n" +
 	"\x04Flow\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.swarmnet.v1.FlowPartyR\x04from\x12&\n" +
 	"\x02to\x18\x02 \x01(\v2\x16.swarmnet.v1.FlowPartyR\x02to\x12\x1a\n" +
@@ -379,13 +482,19 @@ const file_swarmnet_v1_flows_proto_rawDesc = "" +
 	"\x04port\x18\x04 \x01(\rR\x04port\x12\x18\n" +
 	"\averdict\x18\x05 \x01(\tR\averdict\x12 \n" +
 	"\vconnections\x18\x06 \x01(\x04R\vconnections\x12.\n" +
-	"\x04last\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"M\n" +
+	"\x04last\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12\x16\n" +
+	"\x06source\x18\b \x01(\tR\x06source\"a\n" +
 	"\tFlowParty\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aservice\x18\x03 \x01(\tR\aservice\"\x0f\n" +
-	"\rFlowsQuestion\"\r\n" +
-	"\vFlowsAnswerB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"`\n" +
+	"\rFlowsQuestion\x127\n" +
+	"\arequest\x18\x01 \x01(\v2\x1d.swarmnet.v1.ListFlowsRequestR\arequest\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\x03R\x06cursor\"V\n" +
+	"\vFlowsAnswer\x12/\n" +
+	"\x06report\x18\x01 \x01(\v2\x17.swarmnet.v1.FlowReportR\x06report\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\x03R\x06cursorB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_flows_proto_rawDescOnce sync.Once
@@ -407,18 +516,22 @@ var file_swarmnet_v1_flows_proto_goTypes = []any{
 	(*FlowParty)(nil),             // 3: swarmnet.v1.FlowParty
 	(*FlowsQuestion)(nil),         // 4: swarmnet.v1.FlowsQuestion
 	(*FlowsAnswer)(nil),           // 5: swarmnet.v1.FlowsAnswer
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 6: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
 }
 var file_swarmnet_v1_flows_proto_depIdxs = []int32{
-	2, // 0: swarmnet.v1.FlowReport.flows:type_name -> swarmnet.v1.Flow
-	3, // 1: swarmnet.v1.Flow.from:type_name -> swarmnet.v1.FlowParty
-	3, // 2: swarmnet.v1.Flow.to:type_name -> swarmnet.v1.FlowParty
-	6, // 3: swarmnet.v1.Flow.last:type_name -> google.protobuf.Timestamp
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 0: swarmnet.v1.ListFlowsRequest.since:type_name -> google.protobuf.Duration
+	2, // 1: swarmnet.v1.FlowReport.flows:type_name -> swarmnet.v1.Flow
+	3, // 2: swarmnet.v1.Flow.from:type_name -> swarmnet.v1.FlowParty
+	3, // 3: swarmnet.v1.Flow.to:type_name -> swarmnet.v1.FlowParty
+	7, // 4: swarmnet.v1.Flow.last:type_name -> google.protobuf.Timestamp
+	0, // 5: swarmnet.v1.FlowsQuestion.request:type_name -> swarmnet.v1.ListFlowsRequest
+	1, // 6: swarmnet.v1.FlowsAnswer.report:type_name -> swarmnet.v1.FlowReport
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_flows_proto_init() }
