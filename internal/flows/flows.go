@@ -1,0 +1,88 @@
+// Package flows turns the kernel's counters of connections into flows between named parties. It is pure. Package
+// flows/kernel has the counters, and agent/internal/flowloop reads them into a History. docs/flows.md is the manual.
+package flows
+
+import (
+	"cmp"
+	"net/netip"
+	"time"
+)
+
+// Window is the time for which connections are remembered.
+const Window = time.Hour
+
+// Kinds of a Party.
+const (
+	Service = "service"
+	Task    = "task"
+	Sandbox = "sandbox"
+	Node    = "node"
+	Outside = "outside"
+)
+
+// Verdicts of a flow.
+const (
+	Accepted  = "accepted"
+	Refused   = "refused"
+	NoBackend = "no-backend"
+)
+
+// Party is one end of a flow. See FlowParty in flows.proto.
+type Party struct{ Kind, Name, Service, Node string }
+
+// Others stands for the addresses that a full set or a full History had no room for.
+var Others = Party{Kind: Outside, Name: "(others)"}
+
+// group returns the party that stands for all tasks of p's service, or for all outside addresses.
+func (p Party) group() Party {
+	switch {
+	case p.Service != "":
+		return Party{Kind: Service, Name: p.Service, Service: p.Service}
+	case p.Kind == Outside:
+		return Party{Kind: Outside, Name: Outside}
+	}
+	return p
+}
+
+func (p Party) compare(q Party) int {
+	return cmp.Or(cmp.Compare(p.Name, q.Name), cmp.Compare(p.Kind, q.Kind), cmp.Compare(p.Node, q.Node))
+}
+
+// Key identifies a flow. See Flow in flows.proto.
+type Key struct {
+	From, To Party
+	Protocol string
+	Port     uint16
+	Verdict  string
+	Source   string
+}
+
+func (k Key) compare(l Key) int {
+	return cmp.Or(k.From.compare(l.From), k.To.compare(l.To), cmp.Compare(k.Port, l.Port),
+		cmp.Compare(k.Protocol, l.Protocol), cmp.Compare(k.Verdict, l.Verdict), cmp.Compare(k.Source, l.Source))
+}
+
+// Place is the point at which the kernel has counted.
+type Place uint8
+
+const (
+	Inbound   Place = iota // a sandbox has accepted the client Peer
+	Outbound               // a sandbox has connected to Peer, which is not on its networks
+	Policy                 // a sandbox has refused the client Peer
+	EmptyVIP               // a sandbox has connected to the virtual address Peer, which had no backend
+	EmptyPort              // the host has refused the client Peer at a published port on its address Local
+	Lost                   // all sets were full
+)
+
+// Counter is a counter of the kernel.
+type Counter struct {
+	// ID identifies it in its namespace.
+	ID    string
+	Place Place
+	// Peer and Local are zero if the set of addresses was full.
+	Peer, Local netip.Addr
+	Protocol    string
+	Port        uint16
+	Count       uint64
+	Last        time.Time
+}

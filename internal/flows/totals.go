@@ -1,0 +1,31 @@
+package flows
+
+import (
+	"cmp"
+	"maps"
+	"time"
+)
+
+// maxSeries bounds the series with names. There is one more for each verdict.
+const maxSeries = 500
+
+// Totals are the values of a metric, by the labels from, to and verdict.
+type Totals map[[3]string]count
+
+// Add counts connections. A party without a service is named by its kind.
+func (t Totals) Add(k Key, n uint64, now time.Time) {
+	if k == lostKey {
+		return
+	}
+	label := func(p Party) string { return cmp.Or(p.Service, "("+p.Kind+")") }
+	series := [3]string{label(k.From), label(k.To), k.Verdict}
+	if _, known := t[series]; !known && len(t) >= maxSeries {
+		series = [3]string{Others.Name, Others.Name, k.Verdict}
+	}
+	t[series] = count{t[series].N + n, now.UnixNano()}
+}
+
+// Expire drops the series without a connection in the Window.
+func (t Totals) Expire(now time.Time) {
+	maps.DeleteFunc(t, func(_ [3]string, c count) bool { return c.Last < now.Add(-Window).UnixNano() })
+}
