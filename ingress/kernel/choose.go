@@ -11,6 +11,7 @@ import (
 type Choice struct {
 	scheduler ipvs.Scheduler
 	portsOnly bool // IPVS leaves virtual addresses to nftables
+	counts    bool
 	why       string
 }
 
@@ -37,13 +38,15 @@ func (c Choice) LeastConnections() (ports, vips bool) {
 
 // New returns the Balancer. See NewNFTables for the clocks.
 func (c Choice) New(clocks *nft.Clocks) Balancer {
+	b := NewIPVS(c.scheduler, clocks)
+	b.nft.counts = c.counts
 	switch {
 	case c.scheduler == "":
-		return NewNFTables(clocks)
+		return b.nft
 	case c.portsOnly:
-		return portsByIPVS{NewIPVS(c.scheduler, clocks)}
+		return portsByIPVS{b}
 	}
-	return NewIPVS(c.scheduler, clocks)
+	return b
 }
 
 // Choose returns the balancer for the flags --balancer and --ipvs-scheduler. wish is "ipvs", "nft", or "auto", which

@@ -25,6 +25,8 @@ type Config struct {
 	OwnUDPPorts []uint16
 	// Balancer selects the task for each new connection. The default is nftables.
 	Balancer Balancer
+	// Counts makes the host count the connections to published ports without backends.
+	Counts bool
 	// ReturnPath is the way of replies back to the entry node. By default it depends on the kernel.
 	ReturnPath ReturnPath
 	// Dirty reports whether the fabric's routes may have changed since its last call. While it returns false,

@@ -1,6 +1,8 @@
 package kernel
 
 import (
+	"slices"
+
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/ingress"
@@ -79,6 +81,10 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 		add(nft.CTNew(), nft.L4Proto(unix.IPPROTO_TCP), nft.In("held", nft.FieldProto, nft.FieldPort), nft.Live(), nft.RejectTCP()),
 		add(nft.CTNew(), nft.In("held", nft.FieldProto, nft.FieldPort), nft.Live(), nft.Reject()),
 	}}
+	if cfg.Counts {
+		const refusals = 2
+		in.Rules = slices.Insert(in.Rules, len(in.Rules)-refusals, countHeld(&t))
+	}
 	for _, p := range ports {
 		if !p.HostIP.IsValid() {
 			held.Elems[keyProto(p.Protocol)+keyPort(p.Published)] = ""
@@ -119,7 +125,7 @@ func hostTable(cfg Config, ports []ingress.Port, called map[ingress.PortKey]uint
 				add(nft.NFProto(v6), nft.InProtoPortDaddr(heldAt.Name, v6), nft.Live(), nft.DNATMap(v6, true, pubAt.Name, nft.FieldProto, nft.FieldPort, nft.FieldDaddr(v6))))
 		}
 	}
-	t.Chains = append([]nft.Chain{first, pre, out, in, answers, invalid}, clientChains(cfg)...)
+	t.Chains = slices.Concat([]nft.Chain{first, pre, out, in, answers, invalid}, clientChains(cfg), t.Chains)
 	return t
 }
 

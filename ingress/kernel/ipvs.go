@@ -124,7 +124,9 @@ func (b *IPVS) VIPs(ctx context.Context, ns string, vips ingress.VIPs) (int, err
 		want = withMarks(vips)
 	}
 	return ensureServices(ctx, b.vips, ns, oursInSandbox, want, func() (int, error) {
-		return ensureIn(ctx, b.nft, withClocks, b.marks, ns, want, restrictMarked, func(m markTableInput) []nft.Table { return []nft.Table{markTable(m)} })
+		return ensureIn(ctx, b.nft, withClocks, b.marks, ns, want, restrictMarked, func(m markTableInput) []nft.Table {
+			return []nft.Table{b.nft.counting(markTable(m))}
+		})
 	})
 }
 

@@ -41,6 +41,7 @@ const maxMemos = 4096
 // which exists if there is any.
 type NFTables struct {
 	clocks *nft.Clocks
+	counts bool // see Choice.Counting
 
 	mu         sync.Mutex
 	ports      map[string]*tableCache[portTableInput] // by namespace path
@@ -125,7 +126,7 @@ func (n *NFTables) ensureVIPs(ctx context.Context, ns string, want vipTableInput
 		return a, b
 	}
 	return ensureIn(ctx, n, withClocks, n.vips, ns, want, restrict, func(w vipTableInput) []nft.Table {
-		t := vipsTable(w.vips)
+		t := n.counting(vipsTable(w.vips))
 		if w.afterIPVS {
 			t.Chains = append(t.Chains, afterIPVSChain())
 		}

@@ -14,13 +14,19 @@ import (
 // Apply makes the namespace at path accept only the clients of a filter. Without a filter the namespace has no table,
 // so that its packets cost nothing. clocks are shared with the other users of our tables there.
 func Apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filter) error {
-	if err := apply(ctx, clocks, path, f); err != nil {
+	return ApplyCounting(ctx, clocks, path, f, nil)
+}
+
+// ApplyCounting is like Apply. Unless read is nil, the table also counts the refused connections, and read is called
+// before it is removed.
+func ApplyCounting(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filter, read func()) error {
+	if err := apply(ctx, clocks, path, f, read); err != nil {
 		return fmt.Errorf("policy: %w", err)
 	}
 	return nil
 }
 
-func apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filter) error {
+func apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filter, read func()) error {
 	ns, err := netns.Open(path)
 	if err != nil {
 		return err
@@ -32,7 +38,7 @@ func apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filte
 	}
 	defer c.Close()
 	if f != nil {
-		_, err := c.Ensure(ctx, &nft.Memo{}, table(f))
+		_, err := c.Ensure(ctx, &nft.Memo{}, table(f, read != nil))
 		return err
 	}
 	if have, err := c.Observe(nft.INet, tableName); err != nil || have == nil {
@@ -41,6 +47,9 @@ func apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filte
 	p := plan.From(ctx)
 	if p.Remove("table inet %s", tableName); p.IsDry() {
 		return nil
+	}
+	if read != nil {
+		read()
 	}
 	return c.Remove(nft.INet, tableName)
 }

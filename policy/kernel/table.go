@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	fkernel "github.com/swarmnet/swarmnet/internal/flows/kernel"
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/policy"
 )
@@ -28,7 +29,7 @@ const (
 //	        ip saddr @except4 goto others
 //	        ip saddr & 255.255.0.0 @ranges4_16 accept      one set for each prefix length
 //	        goto others
-func table(f *policy.Filter) nft.Table {
+func table(f *policy.Filter, counts bool) nft.Table {
 	t := nft.Table{Family: nft.INet, Name: tableName}
 	input := nft.Chain{Name: "input", Base: &nft.Base{Type: "filter", Hook: unix.NF_INET_LOCAL_IN}}
 	others := othersChain()
@@ -57,7 +58,12 @@ func table(f *policy.Filter) nft.Table {
 		}
 	}
 	input.Rules = append(input.Rules, rule(nft.GotoChain(others.Name)))
-	t.Chains = []nft.Chain{input, others}
+	if counts {
+		if count := fkernel.CountRefused(&t); !f.Undecided { // otherwise the client only waits
+			others.Rules = slices.Insert(others.Rules, len(others.Rules)-1, rule(count))
+		}
+	}
+	t.Chains = append(t.Chains, input, others)
 	return t
 }
 
