@@ -26,6 +26,7 @@ const (
 	NodesUnreached
 	DNSQueries
 	PacketsDropped
+	FlowConnections
 	ConntrackEntries
 	ConntrackLimit
 	CertificateExpiry
@@ -111,6 +112,8 @@ var Catalog = [...]Description{
 		"DNS queries of sandboxes: local, forwarded, refused or malformed. Failed ones also count as forwarded."},
 	PacketsDropped: {"swarmnet_network_packets_dropped_total", "counter", "network direction",
 		"Packets dropped by a network's bridge and VXLAN device: receive or transmit."},
+	FlowConnections: {"swarmnet_flow_connections_total", "counter", "from to verdict",
+		"New connections between services: accepted, refused or no-backend. At most 503 series."},
 	ConntrackEntries: {"swarmnet_conntrack_entries", "gauge", "namespace",
 		"Connections that the kernel tracks: host or fabric."},
 	ConntrackLimit: {"swarmnet_conntrack_entries_limit", "gauge", "",
