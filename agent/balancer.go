@@ -36,6 +36,9 @@ func ChooseBalancing(wish, scheduler string, log *slog.Logger) (Balancing, error
 func WouldBalance() (Balancing, error) { return kernel.Choose("auto", "") }
 
 func newBalancer(cfg Config, k kernel.Config) balancer {
+	if k.Counts {
+		cfg.Balancing = cfg.Balancing.Counting()
+	}
 	k.Balancer = cfg.Balancing.New(k.Clocks)
 	k.OwnUDPPorts, k.ReturnPath = []uint16{cfg.GossipAddr.Port()}, kernel.ReturnByFaster
 	return kernelBalancer{kernel.NewMeshApplier(k), kernel.NewVIPApplier(k), k.Balancer, cfg.Logger}

@@ -53,6 +53,8 @@ type Config struct {
 	ResolvConf string
 	DNS        []netip.Addr
 	Balancing  Balancing
+	// FlowsOff means that connections are not counted.
+	FlowsOff bool
 	// FirewallOff means that the host's firewall is not changed.
 	FirewallOff bool
 	Features    []string // kernel features by the probe's names, reported to the managers
@@ -98,6 +100,7 @@ func (c Config) netnsDir() string        { return filepath.Join(c.RunDir, "netns
 func (c Config) journalFile() string     { return filepath.Join(c.RunDir, "assignments.journal") }
 func (c Config) sysctlFile() string      { return filepath.Join(c.RunDir, "sysctls.json") }
 func (c Config) floatingFile() string    { return filepath.Join(c.RunDir, "floating.json") }
+func (c Config) flowsFile() string       { return filepath.Join(c.RunDir, "flows") }
 func (c Config) fabricFile() string      { return filepath.Join(c.netnsDir(), kernel.FabricName) }
 
 // Recorded reports whether the run directory has a record of the task's process. A reboot empties that directory.

@@ -49,10 +49,15 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 		Link: okernel.HostLink, Off: cfg.FirewallOff, Clocks: clocks,
 		Underlay: func() string { return fabric.UnderlayLink(cfg.LocalVTEP) },
 	})
+	flows, plugins := newFlows(cfg, boxes, clocks), cni.New(cni.Config{Dir: cfg.CNIDir, Logger: cfg.Logger})
+	mesh := kernel.Config{
+		FabricNS: fabric.Path(), Dirty: dirty.mesh.Take, Counts: flows.Counts(), Clocks: clocks, Logger: cfg.Logger,
+	}
 	return parts{
 		fabric:    kernelFabric{fabric, keeper, cfg.LocalVTEP, cfg.Logger, clocks},
-		balancer:  newBalancer(cfg, kernel.Config{FabricNS: fabric.Path(), Dirty: dirty.mesh.Take, Clocks: clocks, Logger: cfg.Logger}),
-		sandboxes: kernelSandboxes{boxes, cni.New(cni.Config{Dir: cfg.CNIDir, Logger: cfg.Logger}), cfg.Logger, clocks},
+		balancer:  newBalancer(cfg, mesh),
+		sandboxes: kernelSandboxes{boxes, plugins, cfg.Logger, clocks, flows},
+		flows:     flows,
 		gossip:    gossip,
 		resolver:  newResolver(cfg, boxes.Path),
 		watcher:   watch,

@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/flowloop"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/driver/cni"
@@ -25,6 +26,7 @@ type kernelSandboxes struct {
 	cni    *cni.Driver
 	log    *slog.Logger
 	clocks *nft.Clocks
+	flows  *flowloop.Loop
 }
 
 func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error) {
@@ -67,6 +69,9 @@ func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swa
 
 // Filter implements sandboxes.
 func (s kernelSandboxes) Filter(ctx context.Context, name string, f *policy.Filter) error {
+	if s.flows.Counts() {
+		return pkernel.ApplyCounting(ctx, s.clocks, s.Path(name), f, func() { s.flows.Keep(name) })
+	}
 	return pkernel.Apply(ctx, s.clocks, s.Path(name), f)
 }
 
@@ -80,9 +85,11 @@ func (s kernelSandboxes) Delete(ctx context.Context, name string) error {
 		return s.Sandboxes.Delete(ctx, name)
 	}
 	defer ns.Close()
+	s.flows.Keep(name)
 	if err := s.Sandboxes.Delete(ctx, name); err != nil {
 		return err
 	}
+	s.flows.Deleted(ctx, name, ns.Path())
 	return pkernel.Apply(ctx, s.clocks, ns.Path(), nil) // an adopted namespace outlives its sandbox
 }
 

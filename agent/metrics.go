@@ -60,6 +60,7 @@ func (a *Agent) Collect(s *metrics.Scrape) {
 	a.collectPasses(s)
 	a.collectSandboxes(s)
 	a.collectConntrack(s)
+	a.parts.flows.Collect(s)
 	if err := a.collectDrops(s); err != nil { // a node without networks has no fabric
 		a.cfg.Logger.Debug("cannot count dropped packets", "err", err)
 	}

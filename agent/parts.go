@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/flowloop"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/dns"
@@ -31,6 +32,8 @@ type parts struct {
 	paths     paths
 	sweep     func() error                // removes our leftovers on an idle node; nil: there are none
 	firewall  func(context.Context) error // adds our accept rule to other firewalls of the host; nil: changes none
+
+	flows *flowloop.Loop // nil without a real kernel
 
 	tunnelKeys *tunnelKeys  // nil outside a cluster
 	tunnelErr  func() error // why the tunnel is not applied; nil: there never is one

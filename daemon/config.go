@@ -51,6 +51,8 @@ type Config struct {
 	// HostFirewall is auto (the default) or off. With auto, the daemon adds an accept rule if the host's firewall would
 	// drop forwarded packets.
 	HostFirewall string
+	// Flows is on (the default) or off. With off, the node counts no connections.
+	Flows string
 	// DockerSocket is the path of the API of the Docker engine to serve, or off, or auto (the default). auto is the
 	// usual socket for the host's main daemon, which has the default RunDir, and otherwise off.
 	DockerSocket string
@@ -103,6 +105,10 @@ func (c Config) withDefaults() (Config, error) {
 	set(&c.ListenAddr, defaultListenAddr)
 	set(&c.ResolvConf, "/etc/resolv.conf")
 	set(&c.Balancer, "auto")
+	set(&c.Flows, "on")
+	if c.Flows != "on" && c.Flows != "off" {
+		return c, fmt.Errorf("--flows %q: on or off is wanted", c.Flows)
+	}
 	set(&c.HostFirewall, "auto")
 	if c.HostFirewall != "auto" && c.HostFirewall != FirewallOff {
 		return c, fmt.Errorf("--host-firewall %q: auto or off is wanted", c.HostFirewall)

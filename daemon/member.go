@@ -137,6 +137,7 @@ func (m *member) agentConfig() agent.Config {
 		ResolvConf:  cfg.ResolvConf,
 		DNS:         cfg.DNS,
 		Balancing:   m.d.balancing,
+		FlowsOff:    cfg.Flows == "off",
 		FirewallOff: m.d.cfg.HostFirewall == FirewallOff,
 		Features:    m.d.features,
 		Workloads:   cfg.workloadPolicy(m.d.containers),

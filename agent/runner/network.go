@@ -92,6 +92,7 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 		if err := sandboxes.Filter(ctx, w.sandbox.Name, w.filter); err != nil {
 			return err
 		}
+		n.count(ctx, w)
 		if err := n.cfg.Balancer.Refuse(ctx, sandboxes.Path(w.sandbox.Name), w.gone); err != nil {
 			return err
 		}
@@ -123,7 +124,8 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 			return err
 		}
 	}
-	if full || !reflect.DeepEqual(n.ensured.sandbox, w.sandbox) {
+	rewire := full || !reflect.DeepEqual(n.ensured.sandbox, w.sandbox)
+	if rewire {
 		n.ensuredAt, n.quiet = time.Time{}, false
 		given, err := sandboxes.Ensure(ctx, w.sandbox)
 		if rerr := n.cfg.Node.Given(swarmnet.TaskID(w.sandbox.Name), given); err == nil {
@@ -143,6 +145,9 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	if err := n.cfg.Balancer.VIPs(ctx, sandboxes.Path(w.sandbox.Name), w.vips); err != nil {
 		return err
 	}
+	if rewire || n.ensured.tracked() != w.tracked() {
+		n.count(ctx, w)
+	}
 	if n.ensured.change != w.change {
 		n.updatedAt = time.Now()
 	}
@@ -153,6 +158,15 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	}
 	n.appliedAt.Store(began.UnixNano())
 	return nil
+}
+
+// tracked reports whether the sandbox has a table that needs conntrack.
+func (w netWant) tracked() bool { return len(w.vips) > 0 || w.filter != nil }
+
+func (n *network) count(ctx context.Context, w netWant) {
+	if n.cfg.Count != nil {
+		n.cfg.Count(ctx, w.sandbox, w.tracked())
+	}
 }
 
 // filter applies the policy, unless the sandbox is known to have it.

@@ -1,0 +1,34 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/internal/flowloop"
+	"github.com/swarmnet/swarmnet/agent/sandbox"
+	"github.com/swarmnet/swarmnet/internal/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/nft"
+)
+
+// newFlows returns the loop that counts connections. If the node does not count, it removes the counters.
+func newFlows(cfg Config, boxes *sandbox.Sandboxes, clocks *nft.Clocks) *flowloop.Loop {
+	c := flowloop.Config{File: cfg.flowsFile(), Sandboxes: boxes, Clocks: clocks, Logger: cfg.Logger}
+	if cfg.Dial == nil {
+		c.Off = errors.New("the node is in no cluster")
+	} else if cfg.FlowsOff {
+		c.Off = errors.New("its daemon runs with --flows off")
+	} else if err := kernel.Probe(); err != nil {
+		c.Off = fmt.Errorf("its kernel lacks nftables sets with counters: %w", err)
+		cfg.Logger.Warn("connections are not counted", "err", err)
+	}
+	return flowloop.New(c)
+}
+
+// count is runner.Config.Count.
+func (p parts) count(ctx context.Context, s desired.Sandbox, tracked bool) {
+	if p.flows != nil {
+		p.flows.Count(ctx, s, tracked)
+	}
+}
