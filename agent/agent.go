@@ -140,12 +140,12 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
-		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of,
+		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of, Count: p.count,
 		Shutdown: func() (bool, bool) { return a.closing.Load(), a.draining.Load() },
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
-		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe,
+		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe, Flows: p.flows.Answer,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: answerFloating, Journal: cfg.journalFile(),
 	})
@@ -189,6 +189,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return a.parts.gossip.Run(ctx) })
 	g.Go(func() error { return a.parts.resolver.Run(ctx) })
+	g.Go(func() error { return a.parts.flows.Run(ctx) })
 	g.Go(func() error { return a.fabric.Run(ctx) })
 	g.Go(func() error { return a.mesh.Run(ctx) })
 	g.Go(func() error { return a.firewall.Run(ctx) })
