@@ -22,7 +22,7 @@ var pure = []string{
 	"", "ipam", "manager/state", "manager/allocator", "manager/orchestrator", "manager/scheduler", "manager/planner",
 	"overlay", "ingress", "dns/records", "gossip", "agent/desired", "agent/local", "driver",
 	"doctor", "firewall", "trace", "policy", "pathmtu", "internal/ordered", "internal/changes", "internal/version",
-	"internal/affinity", "internal/floating", "internal/limits", "manager/internal/agenda",
+	"internal/affinity", "internal/floating", "internal/flows", "internal/limits", "manager/internal/agenda",
 }
 
 // notPure lists the imports that are forbidden in pure packages, with the reasons.
@@ -69,6 +69,7 @@ var networkLibraries = []string{
 // the listed ones.
 var networkUsers = map[string]string{
 	"agent":                       "sends name queries from inside sandboxes",
+	"agent/internal/flowloop":     "keeps the tables that count connections",
 	"agent/kernelwatch":           "follows the kernel's events",
 	"agent/sandbox":               "makes the sandboxes",
 	"agent/executor/process":      "starts workloads in their sandbox",
