@@ -1,0 +1,136 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/flows"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// flowsTimeout limits the wait for a node.
+	flowsTimeout = 5 * time.Second
+	// flowsPause is the time between two rounds of WatchFlows.
+	flowsPause = time.Second
+	// flowsAtOnce bounds the answers that are in memory.
+	flowsAtOnce = 64
+)
+
+// flowReader asks all nodes for their flows. Each further round returns only new connections.
+type flowReader struct {
+	req     *pb.ListFlowsRequest
+	query   flows.Query
+	ask     askFunc
+	begin   time.Time
+	cursors map[swarmnet.NodeID]int64
+	// skipPast makes a round get only cursors and gaps.
+	skipPast bool
+}
+
+// newFlowReader checks a request. since is the default for its field.
+func newFlowReader(req *pb.ListFlowsRequest, since time.Duration, ask askFunc) (*flowReader, error) {
+	query, err := flows.Parse(req)
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if req.GetSince() != nil {
+		since = min(req.GetSince().AsDuration(), flows.Window)
+	}
+	return &flowReader{req, query, ask, time.Now().Add(-since), map[swarmnet.NodeID]int64{}, false}, nil
+}
+
+func (r *flowReader) round(ctx context.Context, nodes []swarmnet.Node) *pb.FlowReport {
+	var mu sync.Mutex
+	var sum flows.Sum
+	var g errgroup.Group
+	g.SetLimit(flowsAtOnce)
+	for _, n := range nodes {
+		mu.Lock()
+		cursor := r.cursors[n.ID]
+		mu.Unlock()
+		g.Go(func() error {
+			a, err := r.askNode(ctx, n, cursor)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				sum.Gap(fmt.Sprintf("node %s has not answered: %s", n.Name(), status.Convert(err).Message()))
+				return nil
+			}
+			sum.Add(n.Name(), a.GetReport())
+			r.cursors[n.ID] = a.GetCursor()
+			return nil
+		})
+	}
+	_ = g.Wait() // errors have become gaps
+	report := sum.Report(r.query)
+	if report.GetTruncated() {
+		report.Gaps = append(report.Gaps, fmt.Sprintf("there are more flows than these %d, and their numbers may be "+
+			"too low: use a filter or a higher limit", len(report.GetFlows())))
+	}
+	return report
+}
+
+func (r *flowReader) askNode(ctx context.Context, n swarmnet.Node, cursor int64) (*pb.FlowsAnswer, error) {
+	if n.Status.State != swarmnet.NodeReady {
+		return nil, fmt.Errorf("it is %s", n.Status.State)
+	}
+	limited, cancel := context.WithTimeout(ctx, flowsTimeout)
+	defer cancel()
+	q := &pb.FlowsQuestion{Request: proto.CloneOf(r.req), Cursor: cursor}
+	if q.Request.Since = nil; cursor == 0 {
+		q.Request.Since = durationpb.New(time.Since(r.begin))
+	}
+	if r.skipPast {
+		q.Cursor = math.MaxInt64
+	}
+	a, err := r.ask(limited, n, &pb.Question{What: &pb.Question_Flows{Flows: q}})
+	if status.Code(err) == codes.DeadlineExceeded {
+		err = fmt.Errorf("%s have passed; see `swarmnet doctor`", flowsTimeout)
+	}
+	return a.GetFlows(), err
+}
+
+func (s diagnosisServer) ListFlows(ctx context.Context, req *pb.ListFlowsRequest) (*pb.FlowReport, error) {
+	ask, done := s.m.askNodes()
+	defer done()
+	r, err := newFlowReader(req, flows.Window, ask)
+	if err != nil {
+		return nil, err
+	}
+	return r.round(ctx, slices.Collect(s.m.View().Nodes())), nil
+}
+
+func (s diagnosisServer) WatchFlows(req *pb.ListFlowsRequest, stream pb.Diagnosis_WatchFlowsServer) error {
+	ask, done := s.m.askNodes()
+	defer done()
+	r, err := newFlowReader(req, 0, ask)
+	if err != nil {
+		return err
+	}
+	ctx := stream.Context()
+	r.skipPast = req.GetSince() == nil
+	for last := (*pb.FlowReport)(nil); ctx.Err() == nil; wait(ctx, nil, flowsPause) {
+		report := r.round(ctx, slices.Collect(s.m.View().Nodes()))
+		r.skipPast = false
+		if last != nil && len(report.GetFlows()) == 0 && slices.Equal(report.GetGaps(), last.GetGaps()) {
+			continue
+		}
+		if err := stream.Send(report); err != nil {
+			return err
+		}
+		last = report
+	}
+	return status.FromContextError(ctx.Err()).Err()
+}
