@@ -23,7 +23,7 @@ import (
 func (a *app) serviceCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "service", Short: "Manage services"})
 	cmd.AddCommand(a.serviceCreateCmd(), a.serviceLsCmd(), a.serviceInspectCmd(), a.servicePsCmd(), a.serviceScaleCmd(), a.serviceUpdateCmd(),
-		a.serviceRollbackCmd(), a.serviceRmCmd(), a.serviceLogsCmd(), a.servicePoliciesCmd(),
+		a.serviceRollbackCmd(), a.serviceRmCmd(), a.serviceLogsCmd(), a.servicePoliciesCmd(), a.servicePolicyCmd(),
 		a.serviceReleaseCmd(), a.serviceRebalanceCmd())
 	return cmd
 }

@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/flows"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// flowRow is a line of `flows`. Templates use its field names.
+type flowRow struct {
+	From, FromKind, FromService, FromNode string
+	To, ToKind, ToService, ToNode         string
+	Port                                  uint32
+	Protocol, Verdict                     string
+	Connections                           uint64
+	Last                                  time.Time
+	LastSeen                              string
+}
+
+var flowColumns = []column[flowRow]{
+	{"FROM", "From"}, {"TO", "To"}, {"PORT", "Port"}, {"PROTOCOL", "Protocol"}, {"VERDICT", "Verdict"},
+	{"CONNECTIONS", "Connections"}, {"LAST SEEN", "LastSeen"},
+}
+
+type flowPrinter = func(io.Writer, []flowRow) error
+
+func (a *app) flowsCmd() *cobra.Command {
+	var (
+		req           pb.ListFlowsRequest
+		since, format string
+		follow        bool
+	)
+	cmd := &cobra.Command{
+		Use: "flows", Short: "Show who has connected to whom in the last hour",
+		Long: `Show who has connected to whom in the last hour, on all nodes. The verdict is accepted, refused (by a
+policy) or no-backend. A connection counts when it begins. Notes on the standard error name the nodes
+that have not answered, and traffic that was not counted. Docker has no such command.
+
+The filters from and to take a service, task, sandbox or node, an outside address or range, or "outside".
+The filters service and node match both ends.`,
+		Example: `  swarmnet flows --by-service
+  swarmnet flows --since 10m --filter to=web --filter verdict=refused
+  swarmnet flows --filter from=outside --format json`,
+		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			show, err := newFlowPrinter(format, follow)
+			if err != nil {
+				return err
+			}
+			c, err := a.prepareFlows(cmd.Context(), &req, since)
+			if err != nil {
+				return err
+			}
+			if follow {
+				return a.followFlows(cmd.Context(), c, &req, show)
+			}
+			r, err := c.ListFlows(cmd.Context(), &req)
+			if err != nil {
+				return err
+			}
+			return a.showFlows(r, nil, show)
+		},
+	}
+	keys, fl := sortedKeys(flows.FilterValues), cmd.Flags()
+	fl.StringVar(&since, "since", "", flowsSinceHelp)
+	fl.StringArrayVarP(&req.Filters, "filter", "f", nil,
+		"show only matches of KEY=VALUE; keys: "+strings.Join(keys, ", "))
+	fl.BoolVar(&req.ByService, "by-service", false, "join the tasks of each service, and all outside addresses")
+	fl.BoolVar(&follow, "follow", false, "show new connections every second; with --since, earlier ones first")
+	fl.Uint32Var(&req.Limit, "limit", flows.DefaultLimit, "most flows to show")
+	fl.StringVar(&format, "format", "table", "table, json, 'table TEMPLATE' or TEMPLATE (Go)")
+	a.mustCompleteFlag(cmd, "format", completeFormat("table", "json"))
+	a.mustCompleteFlag(cmd, "filter", a.completeFlowFilter)
+	return cmd
+}
+
+const flowsSinceHelp = "only connections since a time or a duration ago (10m), to within a minute"
+
+func (a *app) completeFlowFilter(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+	lists := map[string]names{"service": serviceNames, "from": serviceNames, "to": serviceNames, "node": nodeNames}
+	values := flows.FilterValues
+	if key, prefix, ok := strings.Cut(word, "="); ok && lists[key] != nil {
+		values = map[string][]string{key: a.clusterRefs(lists[key], nil, prefix)}
+	}
+	return completeFilter(sortedKeys(flows.FilterValues), values)(cmd, args, word)
+}
+
+// prepareFlows adds --since to a request, checks it, and connects.
+func (a *app) prepareFlows(ctx context.Context, req *pb.ListFlowsRequest, since string) (pb.DiagnosisClient, error) {
+	now := a.now()
+	from, err := parse.Moment("since", since, now)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	if since != "" {
+		req.Since = durationpb.New(now.Sub(from))
+	}
+	if _, err := flows.Parse(req); err != nil {
+		return nil, usagef("--%w", err)
+	}
+	if req.GetSince().AsDuration() > flows.Window {
+		fmt.Fprintln(a.stderr, "note: the nodes remember only the last hour")
+	}
+	conn, err := a.dial(ctx)
+	return pb.NewDiagnosisClient(conn), err
+}
+
+// newFlowPrinter is newPrinter. A table that is followed has one heading, and fixed widths.
+func newFlowPrinter(format string, follow bool) (flowPrinter, error) {
+	if follow && strings.HasPrefix(format, "table ") {
+		return nil, usagef("--follow cannot align a table of your own: leave out the word table")
+	}
+	if !follow || format != "table" && format != "" {
+		return newPrinter(format, flowColumns)
+	}
+	const line = "%-8v   %-26v   %-26v   %-5v   %-8v   %-10v   %v\n"
+	heading := fmt.Appendf(nil, line, "TIME", "FROM", "TO", "PORT", "PROTOCOL", "VERDICT", "CONNECTIONS")
+	return func(w io.Writer, rows []flowRow) error {
+		text := heading
+		heading = nil
+		slices.SortStableFunc(rows, func(a, b flowRow) int { return a.Last.Compare(b.Last) })
+		for _, r := range printableRows(rows) {
+			at := r.Last.Local().Format(time.TimeOnly)
+			text = fmt.Appendf(text, line, at, r.From, r.To, r.Port, r.Protocol, r.Verdict, r.Connections)
+		}
+		_, err := w.Write(text)
+		return err
+	}, nil
+}
+
+func (a *app) followFlows(ctx context.Context, c pb.DiagnosisClient, req *pb.ListFlowsRequest, show flowPrinter) error {
+	stream, err := c.WatchFlows(ctx, req)
+	for told := []string(nil); err == nil; {
+		var r *pb.FlowReport
+		if r, err = stream.Recv(); err == nil {
+			err, told = a.showFlows(r, told, show), r.GetGaps()
+		}
+	}
+	if ctx.Err() != nil { // an interrupt is the normal end
+		return nil
+	}
+	return err
+}
+
+// showFlows prints a report, without the gaps that have been told.
+func (a *app) showFlows(r *pb.FlowReport, told []string, show flowPrinter) error {
+	var rows []flowRow
+	for _, f := range r.GetFlows() {
+		from, to, last := f.GetFrom(), f.GetTo(), f.GetLast().AsTime().Truncate(time.Millisecond)
+		rows = append(rows, flowRow{
+			From: from.GetName(), FromKind: from.GetKind(), FromService: from.GetService(), FromNode: from.GetNode(),
+			To: to.GetName(), ToKind: to.GetKind(), ToService: to.GetService(), ToNode: to.GetNode(),
+			Port: f.GetPort(), Protocol: f.GetProtocol(), Verdict: f.GetVerdict(), Connections: f.GetConnections(),
+			Last: last, LastSeen: ago(last, a.now()),
+		})
+	}
+	if err := show(a.stdout, rows); err != nil {
+		return err
+	}
+	for _, gap := range r.GetGaps() {
+		if !slices.Contains(told, gap) {
+			fmt.Fprintln(a.stderr, "note:", printable(gap))
+		}
+	}
+	return nil
+}
