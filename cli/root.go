@@ -75,7 +75,7 @@ func (a *app) root() *cobra.Command {
 	root.AddCommand(a.inspectAnyCmd(""), a.clusterInfoCmd(), a.containerCmd(), a.systemCmd(), a.imageCmd(), a.volumeCmd())
 	root.AddCommand(a.clusterCmd(), a.nodeCmd(), a.networkCmd(), a.serviceCmd(), a.eventsCmd(), a.versionCmd(), a.doctorCmd(), a.diffCmd(), a.traceCmd(),
 		a.daemonCmd(), a.dashboardCmd(), a.whoamiCmd(), a.probeCmd(), a.labCmd())
-	root.AddCommand(a.stackCmd(), a.secretCmd(), a.configCmd(), a.addressCmd())
+	root.AddCommand(a.stackCmd(), a.secretCmd(), a.configCmd(), a.addressCmd(), a.flowsCmd())
 	a.finish(root)
 	return root
 }
