@@ -56,7 +56,8 @@ func TestE2ECaptureOfAServiceOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	tshark, curl := interpreter(t, "tshark", "--version"), interpreter(t, "curl", "--version")
 	c := managerWithWorkers(t, 2)
-	c.createWeb()
+	c.must("n1", "network", "create", "-d", "overlay", "app")
+	c.createWhoami("web", 8080, 3, "--on-node-loss", "wait") // n3 keeps its task, however long it restarts
 	r := c.record("n1", "--port 80,53 -o file web", "cat")
 	r.says("3 sandboxes")
 
@@ -104,7 +105,7 @@ func (c cluster) daemonsMemory() (sizes []int) {
 	c.succeeds(err)
 	for _, n := range nodes {
 		if n.Daemon.PID != 0 {
-			out := c.bash("n1", fmt.Sprintf("awk '/RssAnon/ { print $2 }' /proc/%d/status", n.Daemon.PID))
+			out := c.bash(n.Name, fmt.Sprintf("awk '/RssAnon/ { print $2 }' /proc/%d/status", n.Daemon.PID))
 			size, err := strconv.Atoi(out)
 			c.succeeds(err)
 			sizes = append(sizes, size>>10)

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -62,15 +63,13 @@ func findCaptureScope(v *state.State, ref string) (captureScope, error) {
 	case noTask != nil && noTask.Code != state.NotFound:
 		return captureScope{}, controlapi.Rejection(state.Result{Err: noTask})
 	}
-	hint, nearest := "a sandbox without a network of the cluster is known only on its node", 3
-	for s := range v.Services() {
-		if strings.HasPrefix(ref, s.Spec.Name+".") {
-			hint, nearest = "see `swarmnet service ps "+s.Spec.Name+"`", 0
-		} else if d := spelling.Distance(fmt.Sprintf("%.100s", ref), s.Spec.Name); d < nearest {
-			hint, nearest = "did you mean "+s.Spec.Name+"?", d
-		}
+	hint := cmp.Or(spelling.Hint(ref, serviceNames(v)),
+		": a sandbox without a network of the cluster is known only on its node")
+	name, _, _ := strings.Cut(ref, ".")
+	if _, ok := v.ServiceByName(name); ok {
+		hint = ": see `swarmnet service ps " + name + "`"
 	}
-	return captureScope{}, status.Errorf(codes.NotFound, "there is no service, task or sandbox %.100q: %s", ref, hint)
+	return captureScope{}, status.Errorf(codes.NotFound, "there is no service, task or sandbox %.100q%s", ref, hint)
 }
 
 // cutSlot returns the rest of ref behind SERVICE.SLOT of a task, or behind SERVICE.NODE for a global service. Services
