@@ -48,7 +48,8 @@ function columnsOf(boxes, arrows) {
   return new Map(boxes.map((b) => [b.key, cell(Math.ceil(rank.get(b) * squeeze - 0.01), 0)]));
 }
 
-// arrange returns the places of all boxes by their keys, and those of the stacks' frames by their names.
+// arrange returns the places of all boxes by their keys, those of the stacks' frames by their names, and the number of
+// columns.
 export function arrange(boxes, arrows) {
   const places = columnsOf(boxes, arrows);
   const at = (b) => places.get(b.key);
@@ -78,11 +79,11 @@ export function arrange(boxes, arrows) {
   }
   const top = Math.min(...taken.map((t) => t.y - t.height / 2));
   for (const area of [...places.values(), ...frames.values()]) area.y -= top;
-  return { places, frames };
+  return { places, frames, columns: Math.max(0, ...taken.map((t) => t.last)) + 1 };
 }
 
 // extend finds places for new boxes beside their neighbours, and moves no others. A new box stays outside the frames.
-export function extend({ places, frames }, boxes, arrows) {
+export function extend({ places, frames, columns }, boxes, arrows) {
   for (const key of places.keys()) if (!boxes.some((b) => b.key === key)) places.delete(key);
   for (const name of frames.keys()) if (!boxes.some((b) => b.frame === name)) frames.delete(name);
   const placed = (list) => list.map((b) => places.get(b.key)).filter(Boolean);
@@ -90,8 +91,7 @@ export function extend({ places, frames }, boxes, arrows) {
     const [before, behind] = [placed(clients(arrows, b)), placed(servers(arrows, b))];
     const column = before.length > 0 ? Math.max(...before.map((p) => p.first + 1))
       : behind.length > 0 ? Math.min(...behind.map((p) => p.first - 1)) : 0;
-    const last = Math.max(0, ...[...places.values()].map((p) => p.last));
-    const wanted = cell(Math.max(0, Math.min(column, last)), mean([...before, ...behind].map((p) => p.y)) ?? 0);
+    const wanted = cell(Math.max(0, Math.min(column, columns - 1)), mean([...before, ...behind].map((p) => p.y)) ?? 0);
     places.set(b.key, { ...occupy([...places.values(), ...frames.values()], wanted, 0), added: true });
   }
 }

@@ -19,13 +19,13 @@ export const partOfMap = (id) => [...current.boxes, ...current.arrows].find((par
 export function map(search) {
   const filters = { search, around: setting("around"), failed: setting("failed") };
   const { boxes, arrows, quiet, rest, omitted } = current = graph(filters);
-  const view = JSON.stringify(filters);
+  const traffic = get("traffic", "self");
+  const view = JSON.stringify([filters, !traffic]);
   const fresh = boxes.filter((b) => !layout?.places.has(b.key) || layout.places.get(b.key).added).length;
   if (layout?.view !== view) pointed = null; // a removed element gets no mouseleave
   if (layout?.view !== view || fresh > boxes.length / 4) layout = { view, ...arrange(boxes, arrows) };
   else extend(layout, boxes, arrows);
 
-  const traffic = get("traffic", "self");
   const filtered = filters.around || filters.failed || search.words.length > 0;
   return h("section.card", { id: "map", key: "map", "aria-label": "Map" },
     toolbar(filters),
@@ -87,7 +87,7 @@ function pointing({ id }) {
 function drawing({ boxes, arrows }) {
   const { places, frames } = layout;
   const areas = [...places.values(), ...frames.values()];
-  const grid = gridFor(Math.max(...areas.map((a) => a.last)) + 1);
+  const grid = gridFor(layout.columns);
   const routeOf = routes(arrows, places, grid);
   const height = Math.max(...areas.map((a) => a.y + a.height / 2), ...[...routeOf.values()].flat(2).map(([, y]) => y));
   const near = new Set(arrows.map((a) => [a, a.from, a.to]).filter((x) => x.some(({ id }) => id === pointed)).flat());
@@ -132,7 +132,7 @@ function arrow(a, route, mood) {
   const d = pathOf(route);
   if (!a.level) return h(`g.arrow.published${mood}`, { key: a.id }, h("path.line", { d: `${d}h9` }));
   const connections = sum(a.flows, (f) => f.connections);
-  const width = severity(a) ? 2 : Math.min(3, 1 + Math.log10(connections + 1) / 3);
+  const width = severity(a) ? 2 : Math.min(3, 1.2 + Math.log10(connections + 1) / 3);
   return h(`a.arrow.${a.level}${mood}`, { ...pointing(a), href: `#flows/${a.id}` },
     h("title", `${a.name}: ${count(connections, "connection")}, ${share(a)} ${a.state}`),
     h("path.reach", { d }), h("path.line", { d, "stroke-width": width }), h("path.head", { d: headOf(route) }));

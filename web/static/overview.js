@@ -77,8 +77,11 @@ function totals() {
   const reachable = voters.filter((n) => n.reachable).length;
   const drifting = all("drift").filter((d) => d.repaired > 0);
   const unknown = all("node").filter((n) => n.ready && get("drift", n.id)?.error !== "").length;
+  const ready = all("node").filter((n) => n.ready);
+  const faulty = ready.filter(severity).length;
   return h("dl.totals", { id: "totals" },
-    lack("Nodes ready", all("node").filter((n) => n.ready).length, all("node").length, "not ready", "all connected"),
+    faulty > 0 ? tile("Nodes ready", ready.length, all("node").length, "failed", `${number(faulty)} faulty`)
+      : lack("Nodes ready", ready.length, all("node").length, "not ready", "all connected"),
     tile("Managers", reachable, voters.length, !leader ? "failed" : reachable < voters.length ? "warning" : "good",
       leader ? `quorum, ${leader.name} leads` : "no leader"),
     lack("Tasks running", sum(all("service"), (s) => Math.min(s.running, s.desired)),
