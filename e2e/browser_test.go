@@ -159,7 +159,7 @@ func (b *browser) click(selector string) {
 		window.hit = false;
 		addEventListener("click", c => (hit = e.contains(c.target)) || c.preventDefault(), {capture: true, once: true});
 		const r = e.getBoundingClientRect();
-		return {x: r.x + 5, y: r.y + 5, button: "left", clickCount: 1};
+		return {x: r.x + Math.min(r.width / 2, 15), y: r.y + 7, button: "left", clickCount: 1};
 	})($(%q))`
 	labtest.Eventually(b.t, "a click on "+selector, func() error {
 		at, ok := b.eval(fmt.Sprintf(aim, selector)).(params)

@@ -127,21 +127,23 @@ func showsFailures(c cluster, b *browser) {
 
 	const markup = "<img src=x onerror=alert>"
 	c.must("n1", "service", "create", "-d", "--name", "odd", "--", "/"+markup)
-	b.shows("#problems", "service odd down .*"+markup)
+	b.shows("#problems", "service odd .*"+markup)
+	b.shows("#services", "odd down")
 	b.await(`$$("main img").length == 0`)
 	c.must("n1", "service", "rm", "odd")
 
 	c.start("n2", "whoami", "--port", "9000")
 	c.answers(port("n2", 9000))
 	c.must("n1", "service", "update", "-d", "--publish-add", "9000:80", "web")
-	b.shows("#problems", "node n2 port degraded .*9000")
+	b.shows("#problems", "n2 .*9000.* Cure: ")
 	c.must("n1", "service", "update", "-d", "api", "--", "/opt/api/v2")
-	b.shows("#problems", "service api update paused")
+	b.shows("#problems", "service api .*paused")
+	b.shows("#services", "api update paused")
 	if err := c.Kill("n3"); err != nil {
 		c.t.Fatal(err)
 	}
-	b.shows("#problems", "node n3 down")
-	b.shows("#problems", "service web degraded")
+	b.shows("#nodes", "n3 down")
+	b.shows("#problems", "node n3 ")
 	b.eval(`document.activeElement.blur()`)
 	b.screen(1360, 900, "dark")
 	b.await(`getComputedStyle(document.body).backgroundColor.match(/\d+/g).every(v => v < 50)`)

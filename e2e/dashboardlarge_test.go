@@ -1,20 +1,13 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"net/netip"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -25,17 +18,9 @@ func TestE2EDashboardLarge(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
 	}
-	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}
-	b := c.browser("n1")
-	socket, server, managers := filepath.Join(t.TempDir(), "s"), grpc.NewServer(), newLargeCluster()
-	l, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pb.RegisterControlServer(server, managers)
-	go server.Serve(l) //nolint:errcheck // it ends with Stop
-	defer server.Stop()
-	url, _ := c.dashboard("n1", "--host", "unix://"+socket)
+	c, b := loneBrowser(t)
+	managers := newLargeCluster()
+	url := c.dashboardOf(managers)
 
 	b.open(url)
 	b.await(`$$(".node").length == 100 && $$(".task").length == 2000`)
@@ -45,7 +30,7 @@ func TestE2EDashboardLarge(t *testing.T) {
 	}
 	b.open(url)
 	b.logFirstContent()
-	b.shows("#problems", "node host-42 disconnected")
+	b.shows("#problems", "node host-42 .* disconnected")
 	b.shows(".node", "^host-42")
 	b.screen(1360, 1400, "light")
 	b.picture("large")
@@ -69,18 +54,8 @@ func (c cluster) loopbackBytes(node string) (n int) {
 	return n
 }
 
-// largeCluster answers the lists of the API.
-type largeCluster struct {
-	pb.UnimplementedControlServer
-	nodes    pb.ListNodesResponse
-	services pb.ListServicesResponse
-	networks pb.ListNetworksResponse
-	tasks    pb.ListTasksResponse
-	events   chan *pb.Event
-}
-
-func newLargeCluster() *largeCluster {
-	c := &largeCluster{events: make(chan *pb.Event, 1)}
+func newLargeCluster() *fakeManagers {
+	c := &fakeManagers{events: make(chan *pb.Event, 1)}
 	for i := range byte(100) {
 		n := swarmnet.Node{ID: swarmnet.NodeID(swarmnet.NewID()), Status: swarmnet.NodeStatus{State: swarmnet.NodeReady}}
 		n.Description.Hostname, n.Description.VTEP = fmt.Sprint("host-", i+1), netip.AddrFrom4([4]byte{192, 0, 2, i + 1})
@@ -91,6 +66,9 @@ func newLargeCluster() *largeCluster {
 		}
 		if i == 41 {
 			n.Status.State = swarmnet.NodeDisconnected
+			c.diagnosis.findings.Store(&pb.DoctorResponse{Findings: []*pb.Finding{{
+				Kind: "node", Id: string(n.ID), Check: "session", Verdict: "wrong", Found: "it is disconnected",
+			}}})
 		}
 		c.nodes.Nodes = append(c.nodes.Nodes, wire.NodeToProto(n))
 	}
@@ -118,36 +96,4 @@ func newLargeCluster() *largeCluster {
 		}
 	}
 	return c
-}
-
-func (c *largeCluster) GetCluster(context.Context, *pb.GetClusterRequest) (*pb.Cluster, error) {
-	return &pb.Cluster{Id: "example"}, nil
-}
-
-func (c *largeCluster) ListNodes(context.Context, *pb.ListNodesRequest) (*pb.ListNodesResponse, error) {
-	return &c.nodes, nil
-}
-
-func (c *largeCluster) ListServices(context.Context, *pb.ListServicesRequest) (*pb.ListServicesResponse, error) {
-	return &c.services, nil
-}
-
-func (c *largeCluster) ListNetworks(context.Context, *pb.ListNetworksRequest) (*pb.ListNetworksResponse, error) {
-	return &c.networks, nil
-}
-
-func (c *largeCluster) ListTasks(context.Context, *pb.ListTasksRequest) (*pb.ListTasksResponse, error) {
-	return &c.tasks, nil
-}
-
-func (c *largeCluster) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) (err error) {
-	for err == nil && req.GetObjects() {
-		select {
-		case e := <-c.events:
-			err = stream.Send(e)
-		case <-stream.Context().Done():
-			return nil
-		}
-	}
-	return err
 }

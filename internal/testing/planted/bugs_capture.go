@@ -20,5 +20,11 @@ func captureBugs() []Bug {
 		New:  "limit != 0 && f.size > limit",
 		Test: Test{"internal/capture", "TestCountAndSize"},
 		Why:  "The file is larger than --max-size.",
+	}, {
+		Name: "dashboard-note-hides-a-fault", File: "web/findings.go",
+		Old:  `case kind != "node" && worst < warning:`,
+		New:  `case kind != "node":`,
+		Test: Test{"web", "TestFindingsMark"},
+		Why:  "A service with a fault and a note is only a warning.",
 	}}
 }
