@@ -117,7 +117,7 @@ SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxe
   RandomCommands Upgrade OldPrograms PolicyAndOlderWorker ResolverAcrossVersions AdminCertOfTheFirstVersion GossipKeys \
   EncryptionFailsClosed HostFirewalls PortIsFreeAtOnce DemoIPv6 Autolock ExternalRoot EncryptAll DaemonAwayForLong \
   GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers \
-  FloatingFaultsAtLength FloatingBesideFirewalls \
+  FloatingFaultsAtLength FloatingBesideFirewalls DashboardOfTraffic CaptureWhoseReaderStallsOrDies \
   FortyNodes FullBudgetFits OneWayLoss MainCasesOnOtherHosts UnlockWithoutQuorumAfterBothRotations)
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)
