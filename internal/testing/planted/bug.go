@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -21,12 +22,9 @@ type Test struct{ Pkg, Run string }
 
 func (t Test) String() string { return fmt.Sprintf("go test ./%s -run '%s'", t.Pkg, t.Run) }
 
-func bugs() (all []Bug) {
-	for _, group := range [][]Bug{logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(), agentBugs(), simulationBugs(), historyBugs(), ipvsBugs(),
-		findingsBugs(), kernelBugs()} {
-		all = append(all, group...)
-	}
-	return all
+func bugs() []Bug {
+	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
+		agentBugs(), simulationBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs())
 }
 
 // plant returns the source with the bug.
