@@ -45,17 +45,11 @@ func findCaptureScope(v *state.State, ref string) (captureScope, error) {
 	if s, ok := v.ServiceByName(ref); ok {
 		return captureScope{service: s.ID}, nil
 	}
-	for t := range v.Tasks() {
-		switch id, ok := cutSlot(v, t, ref); {
-		case ok && id == "":
-			return captureScope{service: t.Service, prefix: strings.TrimSuffix(t.Name(), string(t.ID))}, nil
-		case ok && len(id) > 1 && strings.HasPrefix("."+string(t.ID), id):
-			return captureScope{task: t.ID}, nil
-		}
-	}
 	t, noTask := v.FindTask(ref)
 	s, noService := v.FindService(ref)
 	switch byID := len(ref) >= minCaptureID; {
+	case noTask == nil && !t.Standalone() && strings.Contains(ref, ".") && !strings.HasSuffix(ref, string(t.ID)):
+		return captureScope{service: t.Service, prefix: strings.TrimSuffix(t.Name(), string(t.ID))}, nil
 	case noTask == nil && (byID || t.Name() == ref):
 		return captureScope{task: t.ID}, nil
 	case noService == nil && byID:
@@ -70,27 +64,6 @@ func findCaptureScope(v *state.State, ref string) (captureScope, error) {
 		hint = ": see `swarmnet service ps " + name + "`"
 	}
 	return captureScope{}, status.Errorf(codes.NotFound, "there is no service, task or sandbox %.100q%s", ref, hint)
-}
-
-// cutSlot returns the rest of ref behind SERVICE.SLOT of a task, or behind SERVICE.NODE for a global service. Services
-// and nodes may have their names or ids, as in the forms of `service ps`.
-func cutSlot(v *state.State, t swarmnet.Task, ref string) (rest string, ok bool) {
-	if rest, ok = strings.CutPrefix(ref, t.ServiceName+"."); !ok {
-		rest, ok = strings.CutPrefix(ref, string(t.Service)+".")
-	}
-	if !ok || t.Standalone() {
-		return "", false
-	}
-	slots := []string{fmt.Sprint(t.Slot)}
-	if n, _ := v.Node(t.Node); t.Slot == 0 {
-		slots = []string{string(t.Node), swarmnet.ShortID(t.Node), n.Name()}
-	}
-	for _, slot := range slots {
-		if strings.HasPrefix(rest+".", slot+".") {
-			return rest[len(slot):], true
-		}
-	}
-	return "", false
 }
 
 // captureTarget implements capture.Target.
