@@ -26,7 +26,7 @@ const (
 	floatingProbers = 3
 	// floatingDialTimeout covers one repetition of the SYN.
 	floatingDialTimeout = 1500 * time.Millisecond
-	// discardPort is probed if nothing is published. A refusal is an answer, too.
+	// discardPort is probed first. A refusal is an answer, too.
 	discardPort = 9
 )
 
@@ -81,8 +81,12 @@ func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holde
 		}
 		if answer.Floating = append(answer.Floating, p); len(p.Macs) > 0 {
 			port := probedPort(set)
-			wg.Go(func() { p.Reached = answersTCP(ctx, ip, port) })
-			wg.Go(func() { p.HolderReached = answersTCP(ctx, fkernel.OfFamily(own, ip), port) })
+			wg.Go(func() {
+				if p.Reached = answersTCP(ctx, ip, discardPort); !p.Reached { // a task would see the other port's probe
+					wg.Go(func() { p.HolderReached = answersTCP(ctx, fkernel.OfFamily(own, ip), port) })
+					p.Reached = answersTCP(ctx, ip, port)
+				}
+			})
 		}
 	}
 	wg.Wait()
