@@ -111,12 +111,11 @@ func (a *Agent) complain(ctx context.Context) error {
 	}
 }
 
-// Complaints returns why nodes have no session, by their id, as far as they tell it by gossip.
-func (a *Agent) Complaints() map[string]*pb.Finding {
-	out := map[string]*pb.Finding{}
+// Complaints returns why nodes have no session, as far as they tell it by gossip.
+func (a *Agent) Complaints() (out []*pb.Finding) {
 	for id, value := range a.parts.gossip.Complaints() {
 		if why := new(pb.Finding); proto.Unmarshal(value, why) == nil {
-			out[string(id)] = why
+			why.Id, out = string(id), append(out, why)
 		}
 	}
 	return out

@@ -136,6 +136,7 @@ func showsFailures(c cluster, b *browser) {
 	c.answers(port("n2", 9000))
 	c.must("n1", "service", "update", "-d", "--publish-add", "9000:80", "web")
 	b.shows("#problems", "n2 .*9000.* Cure: ")
+	b.shows("#services", "web warning")
 	c.must("n1", "service", "update", "-d", "api", "--", "/opt/api/v2")
 	b.shows("#problems", "service api .*paused")
 	b.shows("#services", "api update paused")

@@ -132,6 +132,3 @@ func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept 
 		}
 	}
 }
-
-// FloatingProblem returns what is wrong with a floating address, or "".
-func FloatingProblem(a swarmnet.FloatingAddress) string { return a.Problem() }

@@ -112,8 +112,10 @@ func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
 	self, _ := in.View.Node(in.Self)
 	port := self.Description.APIAddr[strings.LastIndexByte(self.Description.APIAddr, ':')+1:] + "/tcp"
 	found := "its daemon runs, but has no session with the managers on " + port
-	if why := in.Round.Checkups[in.Self].GetComplaints()[string(n.ID)]; why != nil {
-		return cause(found+": "+why.GetFound(), there+why.GetCure())
+	for _, why := range in.Round.Checkups[in.Self].GetComplaints() {
+		if why.GetId() == string(n.ID) {
+			return cause(found+": "+why.GetFound(), there+why.GetCure())
+		}
 	}
 	var blocks []firewall.Block
 	for m := range in.View.Shared().Nodes() {

@@ -33,15 +33,13 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 	o, status := ServiceObject(s), orchestrator.StatusIn(in.View, s)
 	tasks := slices.Collect(in.View.Shared().TasksByService(s.ID))
 	out := slices.Concat(in.unplaced(s, status), in.failing(s, tasks), in.serving(s, tasks, checked), rollout(s))
-	for n := range in.View.Shared().Nodes() {
-		if !s.Spec.HasBalancing() {
-			break
-		}
-		if why := s.Spec.CannotBalance(n.Description); why != "" && ready(n) {
-			out = append(out, o.note("balancing", "it is not as asked on "+n.Name()+": "+why, ""))
-			break
+	var hindered byCause // the fault itself is a finding of the node
+	for _, p := range status.Problems {
+		if p.Failed && p.Task == "" && p.Node != "" {
+			hindered.add(p.NodeName, o.note("nodes", p.Reason, ""))
 		}
 	}
+	out = append(out, hindered.all()...)
 	if slices.ContainsFunc(out, func(f Finding) bool { return f.Verdict == doctor.Wrong }) {
 		return out
 	}
@@ -69,7 +67,7 @@ func rollout(s swarmnet.Service) []Finding {
 	return nil
 }
 
-// byCause joins the tasks that have the same finding.
+// byCause joins the tasks or nodes that have the same finding.
 type byCause struct {
 	findings []Finding
 	tasks    [][]string

@@ -99,8 +99,8 @@ type Checkup struct {
 	Tasks []*CheckedTask `protobuf:"bytes,4,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	// MAC addresses of the host's interfaces.
 	Macs []string `protobuf:"bytes,5,rep,name=macs,proto3" json:"macs,omitempty"`
-	// Why other nodes have no session, by node id, as they tell it by gossip.
-	Complaints    map[string]*Finding `protobuf:"bytes,6,rep,name=complaints,proto3" json:"complaints,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Why other nodes have no session, as they tell it by gossip. Each has the id of its node.
+	Complaints    []*Finding `protobuf:"bytes,6,rep,name=complaints,proto3" json:"complaints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,7 +170,7 @@ func (x *Checkup) GetMacs() []string {
 	return nil
 }
 
-func (x *Checkup) GetComplaints() map[string]*Finding {
+func (x *Checkup) GetComplaints() []*Finding {
 	if x != nil {
 		return x.Complaints
 	}
@@ -534,19 +534,16 @@ const file_swarmnet_v1_checkup_proto_rawDesc = "" +
 	"\x0fCheckupQuestion\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\averbose\x18\x02 \x01(\bR\averbose\x12\x10\n" +
-	"\x03own\x18\x03 \x01(\bR\x03own\"\xf7\x02\n" +
+	"\x03own\x18\x03 \x01(\bR\x03own\"\x92\x02\n" +
 	"\aCheckup\x120\n" +
 	"\bfindings\x18\x01 \x03(\v2\x14.swarmnet.v1.FindingR\bfindings\x12.\n" +
 	"\x05paths\x18\x02 \x03(\v2\x18.swarmnet.v1.CheckedPathR\x05paths\x12+\n" +
 	"\x05rules\x18\x03 \x03(\v2\x15.swarmnet.v1.PortRuleR\x05rules\x12.\n" +
 	"\x05tasks\x18\x04 \x03(\v2\x18.swarmnet.v1.CheckedTaskR\x05tasks\x12\x12\n" +
-	"\x04macs\x18\x05 \x03(\tR\x04macs\x12D\n" +
+	"\x04macs\x18\x05 \x03(\tR\x04macs\x124\n" +
 	"\n" +
-	"complaints\x18\x06 \x03(\v2$.swarmnet.v1.Checkup.ComplaintsEntryR\n" +
-	"complaints\x1aS\n" +
-	"\x0fComplaintsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.swarmnet.v1.FindingR\x05value:\x028\x01\"\xab\x01\n" +
+	"complaints\x18\x06 \x03(\v2\x14.swarmnet.v1.FindingR\n" +
+	"complaints\"\xab\x01\n" +
 	"\vCheckedPath\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\x05ports\x18\x02 \x03(\v2\x18.swarmnet.v1.CheckedPortR\x05ports\x12\x16\n" +
@@ -585,7 +582,7 @@ func file_swarmnet_v1_checkup_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_checkup_proto_rawDescData
 }
 
-var file_swarmnet_v1_checkup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_swarmnet_v1_checkup_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_swarmnet_v1_checkup_proto_goTypes = []any{
 	(*CheckupQuestion)(nil), // 0: swarmnet.v1.CheckupQuestion
 	(*Checkup)(nil),         // 1: swarmnet.v1.Checkup
@@ -594,25 +591,23 @@ var file_swarmnet_v1_checkup_proto_goTypes = []any{
 	(*PortRule)(nil),        // 4: swarmnet.v1.PortRule
 	(*CheckedTask)(nil),     // 5: swarmnet.v1.CheckedTask
 	(*TaskSocket)(nil),      // 6: swarmnet.v1.TaskSocket
-	nil,                     // 7: swarmnet.v1.Checkup.ComplaintsEntry
-	(*Finding)(nil),         // 8: swarmnet.v1.Finding
+	(*Finding)(nil),         // 7: swarmnet.v1.Finding
 }
 var file_swarmnet_v1_checkup_proto_depIdxs = []int32{
-	8,  // 0: swarmnet.v1.Checkup.findings:type_name -> swarmnet.v1.Finding
-	2,  // 1: swarmnet.v1.Checkup.paths:type_name -> swarmnet.v1.CheckedPath
-	4,  // 2: swarmnet.v1.Checkup.rules:type_name -> swarmnet.v1.PortRule
-	5,  // 3: swarmnet.v1.Checkup.tasks:type_name -> swarmnet.v1.CheckedTask
-	7,  // 4: swarmnet.v1.Checkup.complaints:type_name -> swarmnet.v1.Checkup.ComplaintsEntry
-	3,  // 5: swarmnet.v1.CheckedPath.ports:type_name -> swarmnet.v1.CheckedPort
-	8,  // 6: swarmnet.v1.CheckedPath.narrow:type_name -> swarmnet.v1.Finding
-	3,  // 7: swarmnet.v1.PortRule.port:type_name -> swarmnet.v1.CheckedPort
-	6,  // 8: swarmnet.v1.CheckedTask.sockets:type_name -> swarmnet.v1.TaskSocket
-	8,  // 9: swarmnet.v1.Checkup.ComplaintsEntry.value:type_name -> swarmnet.v1.Finding
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7, // 0: swarmnet.v1.Checkup.findings:type_name -> swarmnet.v1.Finding
+	2, // 1: swarmnet.v1.Checkup.paths:type_name -> swarmnet.v1.CheckedPath
+	4, // 2: swarmnet.v1.Checkup.rules:type_name -> swarmnet.v1.PortRule
+	5, // 3: swarmnet.v1.Checkup.tasks:type_name -> swarmnet.v1.CheckedTask
+	7, // 4: swarmnet.v1.Checkup.complaints:type_name -> swarmnet.v1.Finding
+	3, // 5: swarmnet.v1.CheckedPath.ports:type_name -> swarmnet.v1.CheckedPort
+	7, // 6: swarmnet.v1.CheckedPath.narrow:type_name -> swarmnet.v1.Finding
+	3, // 7: swarmnet.v1.PortRule.port:type_name -> swarmnet.v1.CheckedPort
+	6, // 8: swarmnet.v1.CheckedTask.sockets:type_name -> swarmnet.v1.TaskSocket
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_checkup_proto_init() }
@@ -627,7 +622,7 @@ func file_swarmnet_v1_checkup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_checkup_proto_rawDesc), len(file_swarmnet_v1_checkup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
