@@ -103,7 +103,7 @@ func TestE2ETraceFromAnyTask(t *testing.T) {
 		create n1 database --network back`)
 	names := strings.Fields(c.administer("n1", `for flags in "" --no-trunc --no-resolve "--no-trunc --no-resolve"; do
 		swarmnet service ps $flags --format '{{.ID}} {{.Name}}' web agent; done`))
-	for _, from := range append(names, "web", "agent.n2") {
+	for _, from := range append(names, "web", "agent.n2", "agent.n2."+names[0]) {
 		c.mustSoon("n1", "trace", from, "web:80")
 	}
 	admin := filepath.Join(c.Dir(), "admin")

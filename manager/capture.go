@@ -48,7 +48,8 @@ func findCaptureScope(v *state.State, ref string) (captureScope, error) {
 	t, noTask := v.FindTask(ref)
 	s, noService := v.FindService(ref)
 	switch byID := len(ref) >= minCaptureID; {
-	case noTask == nil && !t.Standalone() && strings.Contains(ref, ".") && !strings.HasSuffix(ref, string(t.ID)):
+	case noTask == nil && !t.Standalone() && strings.Contains(ref, ".") &&
+		!strings.Contains(ref, swarmnet.ShortID(t.ID)):
 		return captureScope{service: t.Service, prefix: strings.TrimSuffix(t.Name(), string(t.ID))}, nil
 	case noTask == nil && (byID || t.Name() == ref):
 		return captureScope{task: t.ID}, nil

@@ -44,12 +44,9 @@ func (s *State) FindTask(ref string) (swarmnet.Task, *Rejection) {
 		if !ok {
 			return
 		}
-		named := v.Spec.Name + "." + rest
-		node, _ := s.NodeByName(rest)
 		var found swarmnet.Task
 		for t := range s.TasksByService(v.ID) {
-			onNode := t.Slot == 0 && t.Node != "" && (t.Node == node.ID || string(t.Node) == rest)
-			if t.Name() == named || t.ShortName() == named || onNode && !t.Standalone() {
+			if s.hasPlace(t, rest) {
 				found = t
 			}
 		}
@@ -58,6 +55,17 @@ func (s *State) FindTask(ref string) (swarmnet.Task, *Rejection) {
 		}
 	}
 	return find(&s.tasks, "task", ref, byName, swarmnet.Task.Name)
+}
+
+// hasPlace reports whether text is PLACE or PLACE.ID of a task, where PLACE is its slot or its node. ID may be short.
+func (s *State) hasPlace(t swarmnet.Task, text string) bool {
+	text = strings.TrimSuffix(strings.TrimSuffix(text, "."+string(t.ID)), "."+swarmnet.ShortID(t.ID))
+	if t.Slot != 0 {
+		return text == fmt.Sprint(t.Slot)
+	}
+	n, _ := s.Node(t.Node)
+	return text != "" && !t.Standalone() &&
+		(text == n.Name() || text == string(t.Node) || text == swarmnet.ShortID(t.Node))
 }
 
 func maybe[T any](v T, ok bool) iter.Seq[T] {
