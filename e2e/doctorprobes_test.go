@@ -97,7 +97,8 @@ func TestE2EDoctorProbes(t *testing.T) {
 	needPrograms(t, "iptables")
 	c := managerAndWorker(t)
 	c.diagnoses("n1", 0, "node ok n2 .* answers on 4789/udp .*7946/tcp .*7946/udp",
-		"node-ports ok probes from n2 .*4747/tcp", "firewall ok .*reaches n2; n2 reaches a published port")
+		"node-ports ok probes from n2 .*4747/tcp", "firewall ok .*reaches n2")
+	c.awaitOutput("n1", "swarmnet doctor --local", "n2 reaches a published port")
 	c.administer("n2", `iptables -A INPUT -i lo -j ACCEPT
 		iptables -A INPUT -s 192.0.2.1 -p tcp --dport 7946 -j DROP
 		iptables -A FORWARD -d 192.0.2.1 -j REJECT`)

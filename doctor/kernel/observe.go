@@ -51,11 +51,12 @@ type Config struct {
 	PingGossip func(swarmnet.Node) error
 	// Ask makes another node call Answer for this one. It is nil without a running daemon.
 	Ask func(context.Context, swarmnet.Node, Request) (Reply, error)
-	// Checkup is set if a manager examines many nodes. It compares their probes, and cannot wait long.
+	// Checkup is set if a manager examines many nodes. It compares their probes, and cannot wait long. A published
+	// port is then probed only if a rule seems to close it, because the probe shows among the clients of its service.
 	Checkup bool
 	// Claimed are those of Nodes for whose addresses the LAN is asked, to find a second host with one of them.
 	Claimed []swarmnet.Node
-	// Light leaves out the test of the kernel's features. It connects to a published port only if a rule may close it.
+	// Light leaves out the test of the kernel's features. It asks only one node for probes.
 	Light bool
 }
 
@@ -79,7 +80,7 @@ func Observe(ctx context.Context, cfg Config) doctor.Facts {
 	o.observe(ctx)
 	closes := func(c firewall.Chain) bool { return c.Lost(f.HostLink, f.Underlay.Name) != "" }
 	peers := cfg
-	if cfg.Light && !slices.ContainsFunc(f.Forwarding, closes) {
+	if cfg.Checkup && !slices.ContainsFunc(f.Forwarding, closes) {
 		peers.Published = nil
 	}
 	f.Nodes, f.Egress = reachNodes(ctx, peers)

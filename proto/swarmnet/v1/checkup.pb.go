@@ -28,7 +28,7 @@ type CheckupQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of a service. If it is set, the node only checks the tasks of that service.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Report the checks that have passed, too. Among them is a connection to a published port.
+	// Report the checks that have passed, too.
 	Verbose bool `protobuf:"varint,2,opt,name=verbose,proto3" json:"verbose,omitempty"`
 	// The node is the asking manager's own. It probes all nodes, and runs the checks that concern the whole cluster.
 	Own           bool `protobuf:"varint,3,opt,name=own,proto3" json:"own,omitempty"`
