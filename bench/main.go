@@ -41,6 +41,7 @@ var scenarios = []scenario{
 	{"still", "a pass that changes nothing, over each balancer", nothingToDo},
 	{"path", "a published port with 1,000 services applied against one with two", packetPath},
 	{"policies", "a new connection with policies for 1,000 services against one without", policyCost},
+	{"flows", "a connection that is counted against one that is not; the memory for 100,000 clients", flowCost},
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
 	{"growth", "how the cost of a change, a look and a node's share grows with the cluster", growth},
 	{"sizes", "what three managers need for up to 1,000 nodes that are stand-ins, and 50,000 tasks", managersBySize},
@@ -49,7 +50,7 @@ var scenarios = []scenario{
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
 	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
-	"floating", "swarm", "balancing", "startup", "growth", "sizes",
+	"floating", "swarm", "balancing", "startup", "growth", "sizes", "flows",
 }
 
 func main() {

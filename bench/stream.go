@@ -44,6 +44,8 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"filter":  filterConnections,
 	"choose":  chooseTasks,
 	"compare": compareWithSwarm,
+	"count":   countConnections,
+	"fill":    rememberClients,
 	"passes":  stayStill,
 	"look":    lookAtFabric,
 

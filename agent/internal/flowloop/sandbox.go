@@ -26,7 +26,7 @@ type table struct {
 func (l *Loop) Count(ctx context.Context, s desired.Sandbox, tracked bool) {
 	var want *kernel.Sandbox
 	if l.Counts() {
-		want = counted(s, tracked)
+		want = kernel.SandboxOf(s, tracked)
 	}
 	path := l.cfg.Sandboxes.Path(s.Name)
 	if plan.From(ctx).IsDry() {
@@ -51,20 +51,6 @@ func (l *Loop) Count(ctx context.Context, s desired.Sandbox, tracked bool) {
 	if t.failed.Swap(why) != why && why != "" {
 		l.cfg.Logger.Warn("connections of a sandbox are not counted", "sandbox", swarmnet.ShortID(s.Name), "err", why)
 	}
-}
-
-func counted(s desired.Sandbox, tracked bool) *kernel.Sandbox {
-	out := &kernel.Sandbox{Tracked: tracked}
-	for _, i := range s.Interfaces {
-		if i.Wish != nil || i.Parent != "" { // other hosts are on such a network, too
-			continue
-		}
-		for _, p := range i.Addrs {
-			out.Addrs, out.Subnets = append(out.Addrs, p.Addr()), append(out.Subnets, p.Masked())
-		}
-		out.Subnets, out.Gateways = append(out.Subnets, i.OnLink...), append(out.Gateways, i.Via...)
-	}
-	return out
 }
 
 func (l *Loop) failure(name string) (why string) {

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/plan"
@@ -26,6 +27,21 @@ type Sandbox struct {
 	Addrs, Gateways []netip.Addr
 	// Tracked is set if another table makes the kernel track its connections.
 	Tracked bool
+}
+
+// SandboxOf describes a desired sandbox.
+func SandboxOf(s desired.Sandbox, tracked bool) *Sandbox {
+	out := &Sandbox{Tracked: tracked}
+	for _, i := range s.Interfaces {
+		if i.Wish != nil || i.Parent != "" { // other hosts are on such a network, too
+			continue
+		}
+		for _, p := range i.Addrs {
+			out.Addrs, out.Subnets = append(out.Addrs, p.Addr()), append(out.Subnets, p.Masked())
+		}
+		out.Subnets, out.Gateways = append(out.Subnets, i.OnLink...), append(out.Gateways, i.Via...)
+	}
+	return out
 }
 
 // Apply makes the namespace at path count its connections, or no longer if s is nil.

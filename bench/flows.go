@@ -1,0 +1,164 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"net/netip"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
+	ikernel "github.com/swarmnet/swarmnet/ingress/kernel"
+	fkernel "github.com/swarmnet/swarmnet/internal/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/nft"
+)
+
+const flowRuns, flowSlices, flowConnections = 5, 300, 16
+
+// flowCost compares connections that are counted with others. All sandboxes are on one node, and one thread is both
+// client and server, so a connection is as cheap as it gets.
+func flowCost(ctx context.Context, _ *lab, out io.Writer) error {
+	var cpu [4]sample
+	var memory [2]sample
+	if err := errors.Join(alone(ctx, &cpu, "count"), alone(ctx, &memory, "fill")); err != nil {
+		return err
+	}
+	table(out, row{"virtual address: CPU of a connection, counted to not counted", "x", cpu[2]},
+		row{"published port", "x", cpu[3]},
+		row{"sandboxes without conntrack: task address", "x", cpu[0]},
+		row{"sandboxes without conntrack: published port", "x", cpu[1]},
+		row{"kernel memory of a sandbox's counters, without clients", "KiB", memory[0]},
+		row{"with 100,000 outside clients, each by TCP and UDP", "KiB", memory[1]})
+	return nil
+}
+
+// flowNode has two servers and two clients, in this order.
+type flowNode struct {
+	*meshNode
+	tasks []desired.Task
+}
+
+func (n flowNode) box(i int) string { return n.boxes.Path(n.tasks[i].Sandbox.Name) }
+
+// count makes one pair of server and client count, and not the other.
+func (n flowNode) count(ctx context.Context, pair int, tracked bool) (err error) {
+	for i, t := range n.tasks {
+		var want *fkernel.Sandbox
+		var choice ikernel.Choice
+		if i%2 == pair {
+			want, choice = fkernel.SandboxOf(t.Sandbox, tracked), choice.Counting()
+		}
+		if tracked {
+			if _, err := choice.New(nil).VIPs(ctx, n.box(i), t.VIPs); err != nil {
+				return err
+			}
+		}
+		err = errors.Join(err, fkernel.Apply(ctx, &nft.Clocks{}, &nft.Memo{}, n.box(i), want))
+	}
+	return err
+}
+
+// ratio returns the CPU time of counted connections divided by that of others. In each run, both pairs count in turn,
+// so that a difference between them cancels.
+func (n flowNode) ratio(ctx context.Context, tracked bool, way func(int) (string, netip.AddrPort)) (sample, error) {
+	if err := n.count(ctx, 0, tracked); err != nil {
+		return nil, err
+	}
+	var turns [2]func() (float64, error)
+	for i := range turns {
+		var w *turnWay
+		client, to := way(i)
+		if err := netns.Do(client, func() (err error) { w, err = newTurnWay(n.box(i), to); return err }); err != nil {
+			return nil, err
+		}
+		defer w.stopListening()
+		turns[i] = func() (float64, error) { return connectionMicros(client, w) }
+	}
+	var out sample
+	for range flowRuns {
+		product := 1.0
+		for pair := range turns {
+			if err := n.count(ctx, pair, tracked); err != nil {
+				return nil, err
+			}
+			var cpu [2]sample
+			for range flowSlices {
+				for _, i := range rand.Perm(2) {
+					micros, err := turns[i]()
+					if err != nil {
+						return nil, err
+					}
+					cpu[i] = append(cpu[i], micros)
+				}
+			}
+			product *= ratios(cpu[pair], cpu[1-pair]).median()
+		}
+		out = append(out, math.Sqrt(product))
+	}
+	return out, nil
+}
+
+func connectionMicros(client string, w *turnWay) (micros float64, err error) {
+	err = netns.Do(client, func() (err error) {
+		for i := -flowConnections / 4; i < flowConnections && err == nil; i++ { // the first ones warm the caches
+			if i == 0 {
+				micros = threadMicros()
+			}
+			err = w.connection()
+		}
+		micros = threadMicros() - micros
+		return err
+	})
+	return micros, err
+}
+
+func countConnections(ctx context.Context, _ []string, out io.Writer) (err error) {
+	s, err := newStage()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.close(ctx)) }()
+	if err := errors.Join(s.host("client", clientAddr), s.host("s1", hostAddr)); err != nil {
+		return err
+	}
+	w := newWorld(4, 1)
+	for i := range 4 {
+		w.move(swarmnet.EndpointID(fmt.Sprintf("service%d.1", i)), "node1")
+	}
+	n := flowNode{tasks: desired.Compute(w.set, w.view, desired.Local{UnderlayMTU: 1500}).Tasks}
+	if n.meshNode, err = newMeshNode(s, "s1", "node1"); err != nil {
+		return err
+	}
+	defer func() {
+		for _, t := range n.tasks {
+			err = errors.Join(err, n.boxes.Delete(ctx, t.Sandbox.Name))
+		}
+		err = errors.Join(err, n.mesh.Close(), n.fabric.Remove(context.Background()))
+	}()
+	if err := n.apply(ctx, w.set, w.view); err != nil {
+		return err
+	}
+	var all []sample
+	for _, tracked := range []bool{false, true} { // conntrack stays once it is on
+		inner, err1 := n.ratio(ctx, tracked, func(i int) (string, netip.AddrPort) {
+			to := n.tasks[i].Endpoints[0].Addr(false)
+			if tracked {
+				to = w.set.Services[serviceID(i)].VIPs[0].Addr
+			}
+			return n.box(2 + i), netip.AddrPortFrom(to, targetPort)
+		})
+		published, err2 := n.ratio(ctx, tracked, func(i int) (string, netip.AddrPort) {
+			return s.path("client"), netip.AddrPortFrom(hostAddr, uint16(firstPort+i))
+		})
+		if err := errors.Join(err1, err2); err != nil {
+			return err
+		}
+		all = append(all, inner, published)
+	}
+	return json.NewEncoder(out).Encode(all)
+}
