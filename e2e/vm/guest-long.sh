@@ -13,7 +13,7 @@ run internal-floating-kernel '^TestKernel' '^TestKernelSaved'
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 run e2e '^TestE2E(PublishedPort|NamesAndVIP|PortThatAnotherHolds|UDPClientMoves|BalancerIsTold|PolicyOnEveryWay|Limits)$'
 run e2e '^TestE2E(StartFirstAnswersThroughout|RemovedServiceIsGone|NodeDies|ExternalService|IPVSRepaired)$'
-run e2e '^TestE2EIPVSBesideOtherBalancers$'
+run e2e '^TestE2E(IPVSBesideOtherBalancers|FlowsOnEveryWay)$'
 # The guest has no bash, and the scripts of these tests need none of its features.
 printf '#!/bin/sh\nexec sh "$@"\n' >/bin/bash && chmod +x /bin/bash
 run e2e '^TestE2E(FloatingKeepsConnections|PortsOnFloatingAddresses|NetworkGrows|IngressGrows)$'
