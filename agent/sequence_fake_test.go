@@ -65,7 +65,7 @@ func (m memory) boot(cfg Config, changed func(swarmnet.TaskID)) (parts, error) {
 	}
 	m.do("", func() { clear(m.attached) })
 	m.changed = changed
-	return parts{fakeFabric(m), fakeBalancer(m), fakeSandboxes(m), noGossip{}, fakeResolver(m), fakeExecutor(m), deaf{}, nil, wide{}, nil, nil, nil, nil}, nil
+	return parts{fakeFabric(m), fakeBalancer(m), fakeSandboxes(m), noGossip{}, fakeResolver(m), fakeExecutor(m), deaf{}, nil, wide{}, nil, nil, nil, nil, nil}, nil
 }
 
 func (m memory) kill(id swarmnet.TaskID) {
