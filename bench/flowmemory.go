@@ -41,7 +41,7 @@ func rememberClients(ctx context.Context, _ []string, out io.Writer) (err error)
 		}
 		want := &fkernel.Sandbox{Subnets: []netip.Prefix{netip.PrefixFrom(addr, 24).Masked()}}
 		before, err1 := kernelKiB()
-		err2 := fkernel.Apply(ctx, &nft.Clocks{}, &nft.Memo{}, s.path(name), want)
+		err2 := fkernel.Apply(ctx, &nft.Clocks{}, &fkernel.Memo{}, s.path(name), want)
 		empty, err3 := kernelKiB()
 		err4 := netns.Do(s.path("client"), func() error { return sendAsClients(addr) })
 		full, err5 := kernelKiB()

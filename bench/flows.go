@@ -58,7 +58,7 @@ func (n flowNode) count(ctx context.Context, pair int, tracked bool) (err error)
 				return err
 			}
 		}
-		err = errors.Join(err, fkernel.Apply(ctx, &nft.Clocks{}, &nft.Memo{}, n.box(i), want))
+		err = errors.Join(err, fkernel.Apply(ctx, &nft.Clocks{}, &fkernel.Memo{}, n.box(i), want))
 	}
 	return err
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/plan"
 )
 
@@ -18,7 +17,7 @@ import (
 type table struct {
 	adopted bool
 	subnets []netip.Prefix
-	memo    nft.Memo
+	memo    kernel.Memo
 	failed  atomic.Value // a string: why the last attempt has failed, or ""
 }
 
@@ -31,7 +30,7 @@ func (l *Loop) Count(ctx context.Context, s desired.Sandbox, tracked bool) {
 	path := l.cfg.Sandboxes.Path(s.Name)
 	if plan.From(ctx).IsDry() {
 		if l.failure(s.Name) == "" {
-			_ = kernel.Apply(ctx, l.cfg.Clocks, &nft.Memo{}, path, want) // the next real pass reports it
+			_ = kernel.Apply(ctx, l.cfg.Clocks, &kernel.Memo{}, path, want) // the next real pass reports it
 		}
 		return
 	}
@@ -74,7 +73,7 @@ func (l *Loop) Keep(name string) {
 // which lives on if it was adopted.
 func (l *Loop) Deleted(ctx context.Context, name, path string) {
 	if t, known := l.tables.LoadAndDelete(name); !known || t.(*table).adopted {
-		_ = kernel.Apply(ctx, l.cfg.Clocks, &nft.Memo{}, path, nil) // a table that stays changes no packet
+		_ = kernel.Apply(ctx, l.cfg.Clocks, &kernel.Memo{}, path, nil) // a table that stays changes no packet
 	}
 	l.reading.Lock()
 	defer l.reading.Unlock()

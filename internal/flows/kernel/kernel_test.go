@@ -32,7 +32,7 @@ func newPair(t *testing.T, tracked bool) pair {
 	}}
 	kerneltest.Veth(t, 1500, kerneltest.End{NS: p.task, Name: "eth0", Addrs: []string{"10.0.1.2/24", "fd00::2/64"}},
 		kerneltest.End{NS: p.other, Name: "eth0", Addrs: []string{"10.0.1.3/24", "fd00::3/64"}})
-	p.must(Apply(t.Context(), &nft.Clocks{}, &nft.Memo{}, p.task.Path, p.want))
+	p.must(Apply(t.Context(), &nft.Clocks{}, &Memo{}, p.task.Path, p.want))
 	return p
 }
 
@@ -103,11 +103,11 @@ func TestKernelEachConnectionCountsOnce(t *testing.T) {
 			c.from.Do(func() error { return knock(c.addr) })
 		}
 		dry, changes := plan.Dry(t.Context())
-		if p.must(Apply(dry, &nft.Clocks{}, &nft.Memo{}, p.task.Path, p.want)); len(changes.Lines()) > 0 {
+		if p.must(Apply(dry, &nft.Clocks{}, &Memo{}, p.task.Path, p.want)); len(changes.Lines()) > 0 {
 			t.Errorf("counters are a difference: %v", changes.Lines())
 		}
 		p.want.Tracked = !tracked // the counters outlast this
-		p.must(Apply(t.Context(), &nft.Clocks{}, &nft.Memo{}, p.task.Path, p.want))
+		p.must(Apply(t.Context(), &nft.Clocks{}, &Memo{}, p.task.Path, p.want))
 		p.counted(map[where]uint64{
 			{flows.Inbound, "10.0.1.3"}: 2, {flows.Inbound, "fd00::3"}: 2, {flows.Outbound, "fd00::3"}: 2,
 		})

@@ -3,6 +3,7 @@ package kernel
 import (
 	"context"
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -44,12 +45,31 @@ func SandboxOf(s desired.Sandbox, tracked bool) *Sandbox {
 	return out
 }
 
+// Memo lets Apply skip a table that is in place, without building it. The zero value is empty.
+type Memo struct {
+	tables  nft.Memo
+	applied *Sandbox
+}
+
+func (m *Memo) ensure(ctx context.Context, c *nft.Conn, s Sandbox) error {
+	if reflect.DeepEqual(m.applied, &s) {
+		if _, untouched, err := c.Change(ctx, &m.tables, nil, nil); untouched || err != nil {
+			return err
+		}
+	}
+	m.applied = nil
+	_, err := c.Ensure(ctx, &m.tables, s.table())
+	if err == nil && !plan.From(ctx).IsDry() {
+		m.applied = &s
+	}
+	return err
+}
+
 // Apply makes the namespace at path count its connections, or no longer if s is nil.
-func Apply(ctx context.Context, clocks *nft.Clocks, memo *nft.Memo, path string, s *Sandbox) error {
+func Apply(ctx context.Context, clocks *nft.Clocks, memo *Memo, path string, s *Sandbox) error {
 	return with(clocks, path, func(c *nft.Conn) error {
 		if s != nil {
-			_, err := c.Ensure(ctx, memo, s.table())
-			return err
+			return memo.ensure(ctx, c, *s)
 		}
 		if have, err := c.Observe(nft.INet, tableName); err != nil || have == nil {
 			return err
