@@ -3,10 +3,12 @@ package kernel
 import (
 	"context"
 	"net/netip"
+	"reflect"
 	"slices"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/plan"
@@ -28,12 +30,46 @@ type Sandbox struct {
 	Tracked bool
 }
 
+// SandboxOf describes a desired sandbox.
+func SandboxOf(s desired.Sandbox, tracked bool) *Sandbox {
+	out := &Sandbox{Tracked: tracked}
+	for _, i := range s.Interfaces {
+		if i.Wish != nil || i.Parent != "" { // other hosts are on such a network, too
+			continue
+		}
+		for _, p := range i.Addrs {
+			out.Addrs, out.Subnets = append(out.Addrs, p.Addr()), append(out.Subnets, p.Masked())
+		}
+		out.Subnets, out.Gateways = append(out.Subnets, i.OnLink...), append(out.Gateways, i.Via...)
+	}
+	return out
+}
+
+// Memo lets Apply skip a table that is in place, without building it. The zero value is empty.
+type Memo struct {
+	tables  nft.Memo
+	applied *Sandbox
+}
+
+func (m *Memo) ensure(ctx context.Context, c *nft.Conn, s Sandbox) error {
+	if reflect.DeepEqual(m.applied, &s) {
+		if _, untouched, err := c.Change(ctx, &m.tables, nil, nil); untouched || err != nil {
+			return err
+		}
+	}
+	m.applied = nil
+	_, err := c.Ensure(ctx, &m.tables, s.table())
+	if err == nil && !plan.From(ctx).IsDry() {
+		m.applied = &s
+	}
+	return err
+}
+
 // Apply makes the namespace at path count its connections, or no longer if s is nil.
-func Apply(ctx context.Context, clocks *nft.Clocks, memo *nft.Memo, path string, s *Sandbox) error {
+func Apply(ctx context.Context, clocks *nft.Clocks, memo *Memo, path string, s *Sandbox) error {
 	return with(clocks, path, func(c *nft.Conn) error {
 		if s != nil {
-			_, err := c.Ensure(ctx, memo, s.table())
-			return err
+			return memo.ensure(ctx, c, *s)
 		}
 		if have, err := c.Observe(nft.INet, tableName); err != nil || have == nil {
 			return err
