@@ -52,6 +52,7 @@ type forwarder struct {
 	now        func() time.Time
 	cache      *cache
 	hedgeDelay atomic.Int64 // a time.Duration; tests change it between questions
+	unanswered atomic.Int64 // queries since the last valid response
 
 	mu               sync.Mutex
 	queriedLastUntil map[netip.AddrPort]time.Time // end of the time during which an upstream is queried last
@@ -79,6 +80,7 @@ func (f *forwarder) ask(parent context.Context, q *mdns.Msg, upstreams []netip.A
 	if len(upstreams) == 0 {
 		return nil
 	}
+	f.unanswered.Add(1)
 	var attempts sync.WaitGroup
 	defer attempts.Wait()
 	ctx, cancel := context.WithTimeout(parent, queryTimeout)
@@ -110,7 +112,8 @@ func (f *forwarder) ask(parent context.Context, q *mdns.Msg, upstreams []netip.A
 			next()
 		case r := <-results:
 			ended[r.from] = true
-			if r.err == nil && (r.reply.Rcode == mdns.RcodeSuccess || r.reply.Rcode == mdns.RcodeNameError) {
+			if r.err == nil && valid(r.reply) {
+				f.unanswered.Store(0)
 				f.queryLast(upstreams[:r.from], ended) // these were queried earlier and have not responded
 				f.cache.put(q, r.reply, f.now())
 				return r.reply
@@ -124,6 +127,10 @@ func (f *forwarder) ask(parent context.Context, q *mdns.Msg, upstreams []netip.A
 		}
 	}
 	return nil
+}
+
+func valid(reply *mdns.Msg) bool {
+	return reply.Rcode == mdns.RcodeSuccess || reply.Rcode == mdns.RcodeNameError
 }
 
 // order removes our own address, moves upstreams to the end that did not respond, and returns the first few.

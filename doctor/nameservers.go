@@ -15,7 +15,7 @@ type NameServers struct {
 func nameServers(f Facts) []Finding {
 	const check = "name-server"
 	s := f.NameServers
-	cure := "start it, or open 53/udp on the way to it, or name another in " + s.Source
+	cure := "start it and the servers that it asks, open 53/udp on the way, or name another in " + s.Source
 	switch {
 	case s.Dead == nil && s.Alive == nil:
 		return nil

@@ -127,6 +127,16 @@ func workerFaults() []fault {
 		inject: on("n3", "echo nameserver 192.0.2.254 >/run/resolv; mount --bind /run/resolv /etc/resolv.conf"),
 		mend:   byHand(lab.Outside, "swarmnet probe nameserver >/dev/null 2>&1 &"), quick: true,
 	}, {
+		name: "stub without name servers", says: `name-server no answer from the name server 127.0.0.53`,
+		inject: func(c cluster) {
+			c.administer("n3", `echo nameserver 127.0.0.53 >/run/resolv; mount --bind /run/resolv /etc/resolv.conf
+				swarmnet probe nameserver --listen 127.0.0.53:53 .=SERVFAIL a.test=SERVFAIL >/dev/null 2>&1 &`)
+			c.healthy("n1")
+			c.administer("n3", "for i in 1 2 3; do swarmnet run --rm -- swarmnet probe dns a.test; done")
+		},
+		mend: byHand("n3", `swarmnet probe nameserver --listen 127.0.0.54:53 >/dev/null 2>&1 &
+			echo nameserver 127.0.0.54 >/run/resolv`),
+	}, {
 		name: "address in use", says: `address another host, with MAC 02:00:00:00:00:99, answers for 192.0.2.3`,
 		inject: on(lab.Outside, takeAddress), mend: byHand(lab.Outside, "ip link del twin"), quick: true,
 	}, {
