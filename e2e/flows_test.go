@@ -121,6 +121,7 @@ func TestE2EFlowsOnEveryWay(t *testing.T) {
 	want.add(webName(0), out4, 9, "accepted", 1).add(webName(0), out6, 9, "accepted", 1)
 	c.unanswered(alone, at6(out4, 9))
 	want.add(aloneName, out4, 9, "accepted", 1)
+	c.healthy("n1") // its probes add no flows
 	c.flowsAre("", want)
 
 	c.do("service update db --allow-from alone")
