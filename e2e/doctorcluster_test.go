@@ -171,7 +171,7 @@ func TestE2EDoctorOnFortyNodes(t *testing.T) {
 		t.Skip("long: -short leaves it out")
 	}
 	needPrograms(t, "iptables")
-	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 37}), t}
+	c, _ := upMany(t, 40)
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "-p", "8080:80", "--", "swarmnet", "whoami")
 	c.healthy("n1")
 	names := func(when string, want ...string) {

@@ -31,11 +31,8 @@ func (c cluster) logsSince(nodes []string) func(node string) string {
 	return func(node string) string { return read(node)[before[node]:] }
 }
 
-func TestE2EFortyNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	const count = 40
+// upMany returns a cluster with three managers once its nodes have met, because until then they keep the machine busy.
+func upMany(t *testing.T, count int) (cluster, []string) {
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: count - 3}), t}
 	var nodes []string
 	for i := range count {
@@ -51,7 +48,15 @@ func TestE2EFortyNodes(t *testing.T) {
 		}
 		return nil
 	})
+	return c, nodes
+}
 
+func TestE2EFortyNodes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
+	const count = 40
+	c, nodes := upMany(t, count)
 	logged := c.logsSince(nodes)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	c.must("n1", "service", "create", "--detach", "--name", "web", "--mode", "global", "--network", "app",
