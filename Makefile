@@ -119,7 +119,7 @@ SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxe
   GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers \
   FloatingFaultsAtLength FloatingBesideFirewalls DashboardOfTraffic CaptureWhoseReaderStallsOrDies \
   DoctorNamesEachFault DoctorOnHealthyClusters DoctorOnFortyNodes DoctorWithoutQuorum \
-  AffinityOfAThousandClients RootRotation \
+  AffinityOfAThousandClients RootRotation FlowsOverTime Programs NetworkGrows \
   FortyNodes FullBudgetFits OneWayLoss MainCasesOnOtherHosts UnlockWithoutQuorumAfterBothRotations)
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)
