@@ -6,7 +6,9 @@ COMMIT    := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 LDFLAGS   := -s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$(VERSION) -X github.com/swarmnet/swarmnet/internal/version.Commit=$(COMMIT)
 # All targets without the race detector compile in one way, so that each package is compiled once. Tests are vetted by make verify alone.
 export CGO_ENABLED := 0
-export GOFLAGS := $(filter-out -trimpath -buildvcs=%,$(shell $(GO) env GOFLAGS)) -trimpath -buildvcs=false
+# Nothing here reads debugging data, and writing it takes a part of each compilation.
+COMPILE   := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
+export GOFLAGS := $(filter-out $(COMPILE) -buildvcs=%,$(shell $(GO) env GOFLAGS)) $(COMPILE)
 TEST      := $(GO) test -vet=off -ldflags=-w
 # The race detector needs a C compiler; a machine with nothing but Go runs the same tests without it.
 RACE      := $(shell command -v gcc >/dev/null 2>&1 && echo -race)
