@@ -14,18 +14,20 @@ TEST      := $(GO) test -vet=off -ldflags=-w
 RACE      := $(shell command -v gcc >/dev/null 2>&1 && echo -race)
 RACETEST  := CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(TEST) $(RACE)
 # REPORT ends a command of tests. With STRICT=1, a skip fails unless internal/testing/report/skips.go lists it.
-CHECK      = $(GO) run ./internal/testing/report $(if $(STRICT),-strict)
+CHECK      = $(GO) run ./internal/testing/report $(if $(STRICT),-strict) $(if $(LIST),-extra $(LIST))
 REPORT     = -json | $(CHECK)
 BIN       := $(CURDIR)/bin
 TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
 NODE      := $(CURDIR)/.cache/node
 ETCD      := .cache/etcd/etcd
-# The first and the latest release, built from the repository's history. A shallow clone lacks them.
+# The releases of the feature levels 1, 3 and 4, built from the repository's history. A shallow clone lacks them.
 FIRST     := d4e4607
-LATEST    := a56c981
+THIRD     := a56c981
+LATEST    := 3bb1ba2
 program    = $(if $(shell git rev-parse -q --verify '$(1)^{commit}' 2>/dev/null),$(CURDIR)/.cache/$(1)/bin/swarmnet)
 OLD       := $(call program,$(FIRST))
+LEVEL3    := $(call program,$(THIRD))
 RELEASE   := $(call program,$(LATEST))
 # Packages with tests of the kernel's side, and those that need no kernel (whole clusters have their own target).
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
@@ -34,56 +36,79 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: test-large test-oracles race-program release-program verify apidiff proto fmt clean
+.PHONY: help test-extra test-fresh e2e-sample
 all: build
+
+help: ## list the targets
+	@sed -nE 's/^([a-z0-9-]+)[^#]*:.* ## (.*)/\1\t\2/p' $(MAKEFILE_LIST) | sort | awk -F'\t' '{ printf "%-18s %s\n", $$1, $$2 }'
 
 include deploy/release.mk
 
-build:
+build: ## build bin/swarmnet
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/swarmnet ./cmd/swarmnet
 	ln -sf swarmnet $(BIN)/swarmnet-cni
 	ln -sf swarmnet $(BIN)/swarmnet-netavark
 
-demo: build
+demo: build ## show a cluster of three nodes on this machine
 	$(BIN)/swarmnet lab demo
 
 # The quick tests: unit and scripted tests, kernel tests in namespaces of their own, whole clusters on the lab. SHORT= runs any of them in full.
 SHORT := -short
-test: test-unit test-kernel e2e
+EXTRA := .cache/extra-tests
+test: $(BIN)/nsexec ## the quick tests, with only the programs that the README names
+	@mkdir -p .cache && : >$(EXTRA)
+	@if why=$$($(BIN)/nsexec unshare --pid --uts --fork --mount-proc true 2>&1); then \
+	  .ci/install iproute2 procps; $(QUICK) test-unit test-kernel e2e; \
+	else \
+	  $(QUICK) test-unit; \
+	  echo "LEFT OUT: the tests of kernel code and of whole clusters, because namespaces are unavailable here ($$why)."; \
+	  echo "They need root or user namespaces; a container needs --privileged."; \
+	fi
+QUICK = GO=$(GO) .ci/declared make --no-print-directory GO=go LIST=$(EXTRA)
+
+test-extra: build $(CNI)/stamp $(BIN)/nsexec ## the quick tests that make test skipped for a missing program
+	@test -s $(EXTRA) || { echo "run make test first: it lists the tests that need more programs"; exit 1; }
+	SWARMNET_REQUIRE_KERNEL=1 $(E2E) $(SHORT) -exec $(BIN)/nsexec -run "^($$(cut -d' ' -f2 $(EXTRA) | paste -sd'|'))\$$" \
+	  $$(cut -d' ' -f1 $(EXTRA) | sort -u) $(REPORT)
+
+test-fresh: ## make demo and make test in a minimal Debian
+	.ci/fresh
 
 # Most of these tests wait, so more of them run at a time than there are processors.
 MANY := -p 4 -parallel 8
-test-unit:
+test-unit: ## the quick tests that need no namespaces
 	$(TEST) $(MANY) $(SHORT) -skip '^TestKernel' $(UNIT) $(REPORT)
 
 # Each test binary gets a network, mount (and for an ordinary user: user) namespace of its own.
 KERNELTESTS = -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
-test-kernel: $(BIN)/nsexec
+test-kernel: $(BIN)/nsexec ## the quick tests of kernel code
 	SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) $(KERNELTESTS) $(REPORT)
 
-E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 40m -p 1
-e2e: build $(CNI)/stamp
-	.ci/install iproute2 procps
+E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
+  SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 40m -p 1
+e2e: build $(CNI)/stamp ## the quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
 	$(E2E) $(SHORT) ./lab/... ./e2e/... $(REPORT)
 
 # The slow rest, for which .ci/run has no time.
-test-full test-long:
+test-full test-long: ## all slow tests; continues an unfinished run, unless RESTART=1
+	$(if $(RESTART),rm -rf .cache/test-full)
 	.ci/run full
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
-test-seeds:
-	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(REPORT)
+test-seeds: ## all seeds of the simulations
+	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
 
 # A thousand simulated nodes need an hour and 20 GiB of memory. NODES=250 needs 3 GiB.
 NODES ?= 1000
-test-large:
+test-large: ## simulate a thousand nodes
 	$(GO) test -count=1 -timeout 90m -v -run '^TestLargeCluster$$' ./internal/testing/simulation -nodes $(NODES)
 	$(GO) test -count=1 -timeout 90m -v -run '^TestManyMembers$$' ./gossip/member -members 200
 
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
-test-oracles:
+test-oracles: ## compare the Compose reader with Docker's
 	cd internal/compose/oracle && $(TEST) -mod=mod .
 
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
@@ -92,10 +117,10 @@ RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/testi
 # test-race takes the packages of the daemon that start goroutines. e2e-race has the command line.
 CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir={.cache,cli,testing,tools,e2e,bench} \
   '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
-test-race:
+test-race: ## quick unit tests with the race detector
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(REPORT)
 	$(RACETEST) $(MANY) -short -timeout 4m -skip '^TestKernel' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
-test-race-full: $(BIN)/nsexec
+test-race-full: $(BIN)/nsexec ## all unit and kernel tests with the race detector
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(RACED) $(REPORT)
 	SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) $(REPORT)
@@ -106,34 +131,29 @@ RACY := PublishedPort NamesAndVIP NodeDies StartFirstAnswersThroughout FailingUp
 oneOf = '^($(subst $() ,|,$(strip $(1))))$$'
 race-program:
 	CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o .cache/race/swarmnet ./cmd/swarmnet
-e2e-race: race-program
+e2e-race: race-program ## clusters with the race detector
 	races=$$(mktemp -d); chmod 1777 $$races; trap 'rm -rf $$races' EXIT; status=0; \
 	GORACE="log_path=$$races/race atexit_sleep_ms=0" SWARMNET_BIN=$(CURDIR)/.cache/race/swarmnet \
 	  $(TEST) -count=1 -parallel 3 -run $(call oneOf,$(RACY:%=TestE2E%)) ./e2e $(REPORT) || status=1; \
 	if grep -rh '' $$races; then exit 1; fi; exit $$status
 
-# The tests of whole clusters that ask for -short: testing.Short() and sequences.Count stand in the test itself.
-LONG = $(shell awk -F'[^A-Za-z0-9]+' '/^func / { name = $$2 } name ~ /^Test/ && /testing\.Short|sequences\.Count/ { print name; name = "" }' lab/*_test.go e2e/*_test.go)
-# These take long, or need the first release. e2e-slow runs them, and e2e-long the others.
-SLOW := $(addprefix TestE2E,Chaos Members MembersWithClocksApart StoppedSandboxesLeaveNothing CreateToAnswer BlackHole \
-  RandomCommands Upgrade OldPrograms PolicyAndOlderWorker ResolverAcrossVersions AdminCertOfTheFirstVersion GossipKeys \
-  EncryptionFailsClosed HostFirewalls PortIsFreeAtOnce DemoIPv6 Autolock ExternalRoot EncryptAll DaemonAwayForLong \
-  GossipPortClosed DoctorBesideUFW Prometheus DashboardLarge Tenfold ScaleTo100 MainCasesAsOthers \
-  FloatingFaultsAtLength FloatingBesideFirewalls DashboardOfTraffic CaptureWhoseReaderStallsOrDies \
-  DoctorNamesEachFault DoctorOnHealthyClusters DoctorOnFortyNodes DoctorWithoutQuorum \
-  AffinityOfAThousandClients RootRotation FlowsOverTime Programs NetworkGrows \
-  FortyNodes FullBudgetFits OneWayLoss MainCasesOnOtherHosts UnlockWithoutQuorumAfterBothRotations)
+# Tests of whole clusters name their tier: see e2e/tiers_test.go.
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
-e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS)
-	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(filter-out $(SLOW),$(LONG))) ./lab ./e2e $(REPORT)
-e2e-slow: build $(CNI)/stamp $(OLD) $(NODEJS)
+tier = tests=$$($(GO) run ./internal/testing/tiers $(1)); NODE_PATH=$(NODE)/node_modules $(E2E) -run "$$tests" ./e2e $(REPORT)
+e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS) ## the long tests of clusters
+	$(call tier,long)
+e2e-slow e2e-sample: build $(CNI)/stamp $(OLD) $(LEVEL3) $(RELEASE) $(NODEJS)
+e2e-slow: ## the slow tests of clusters
 	.ci/install $(ENGINES)
-	NODE_PATH=$(NODE)/node_modules $(E2E) -run $(call oneOf,$(SLOW)) ./e2e $(REPORT)
+	$(call tier,slow)
+e2e-sample: ## some slow tests, chosen by the commit's hash or by SEED
+	.ci/install $(ENGINES)
+	$(call tier,-seed $(or $(SEED),$(shell git rev-parse HEAD)) sample)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd curl docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
-e2e-containers: build $(CNI)/stamp traefik
+e2e-containers: build $(CNI)/stamp traefik ## real containers, engines and registries
 	.ci/install $(ENGINES) postgresql redis-server redis-tools
 	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
 
@@ -146,7 +166,7 @@ traefik:
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
-e2e-databases: build $(RELEASE) traefik .cache/later-engines
+e2e-databases: build $(LEVEL3) $(RELEASE) traefik .cache/later-engines ## real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
 
@@ -157,7 +177,7 @@ e2e-databases: build $(RELEASE) traefik .cache/later-engines
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
 CONTAINERD := $(CURDIR)/.cache/containerd
-e2e-containerd2: build $(RELEASE) $(CONTAINERD)/stamp
+e2e-containerd2: build $(LEVEL3) $(RELEASE) $(CONTAINERD)/stamp ## containers on containerd 2
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
 	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm|^TestContainersLong(An|By|OfServices|OfPublic|AreFound)' ./e2e $(REPORT)
@@ -166,7 +186,7 @@ $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	touch $@
 
 # Debian 12 has no nerdctl, and its build takes minutes. So its test has a target of its own.
-e2e-nerdctl: build
+e2e-nerdctl: build ## a container of nerdctl
 	.ci/install $(ENGINES)
 	cd tools/nerdctl && $(GO) build -ldflags '-s -w' -o $(CURDIR)/.cache/nerdctl/ tool
 	SWARMNET_NERDCTL=$(CURDIR)/.cache/nerdctl/nerdctl $(E2E) -v -run Nerdctl ./e2e
@@ -177,50 +197,50 @@ $(CURDIR)/.cache/%/bin/swarmnet:
 	git archive $* | tar -x -C .cache/$*
 	cd .cache/$* && $(GO) build -ldflags '-s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$*' -o $@ ./cmd/swarmnet
 release-program: $(RELEASE)
-e2e-upgrade: build $(OLD) $(RELEASE)
+e2e-upgrade: build $(OLD) $(LEVEL3) $(RELEASE) ## upgrades from each release
 	$(E2E) -v -run '^TestE2EUpgrade' ./e2e
 
 # Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-slow` has minutes of it, and a fixed walk of members. A failure prints its seed and steps.
 DURATION ?= 10m
-soak: build
+soak: build ## chaos under load, for DURATION
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) SWARMNET_SEED=$(SEED) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
 
 # Tests on Debian's kernel in a virtual machine. e2e-vm has those that need its IPVS or VLANs, and e2e-vm-long the rest.
 VM := .cache/vm/files
 e2e-vm: GUEST := e2e/vm/guest.sh
 e2e-vm-long: GUEST := e2e/vm/guest-long.sh
-e2e-vm e2e-vm-long: build
+e2e-vm e2e-vm-long: build ## IPVS and VLANs on Debian's kernel in QEMU; e2e-vm-long runs more
 	rm -rf $(VM) && mkdir -p $(VM)
 	cp $(BIN)/swarmnet $(VM)/
 	for p in ingress/kernel overlay/kernel internal/floating/kernel agent agent/sandbox e2e; do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
 	$(GO) run ./e2e/vm -timeout 30m -files $(VM) $(VMFLAGS) $(GUEST) | $(CHECK)
 
 # The tests of the tests: plants bugs one at a time, outside the tree; each must be caught. NAME=wal tries those that begin so.
-planted:
+planted: ## check that the tests catch planted bugs
 	$(GO) run ./internal/testing/planted $(NAME)
 
 # No failed request, in full: 50,000 requests over kept connections and 50,000 over new ones by 50 clients each, as fast as they are answered, during
 # each thing that happens. RATE=n asks for no more than n a second.
 RATE ?= 0
-flood: build
+flood: build ## no failed request under full load
 	SWARMNET_REQUESTS=50000 SWARMNET_RATE=$(RATE) SWARMNET_AWAY=60 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run NoFailedRequest ./e2e
 
 # Cut and heal, in full: twenty random schedules on the lab, each with a node cut off for 30 s. SWARMNET_SEED=n begins with another one.
-schedules: build
+schedules: build ## random network partitions
 	SWARMNET_SCHEDULES=20 SWARMNET_CUT=30 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run CutAndHeal ./e2e
 
 # Encrypted networks fail closed, in full: a capture on the lab's switch during 200 random schedules. SEED=n gives others.
-captures: build $(OLD)
+captures: build $(OLD) ## encrypted networks under random faults
 	SWARMNET_SCHEDULES=200 SWARMNET_SEED=$(SEED) $(E2E) -timeout 3h -v -run EncryptionFailsClosed ./e2e
 
 # Each fuzz target for FUZZTIME; other targets run only their seeds. NAME=Parse takes those that begin with FuzzParse.
 FUZZTIME ?= 20s
-fuzz:
+fuzz: ## each fuzz target for FUZZTIME
 	git grep -oE '^func Fuzz$(NAME)\w*' -- '*_test.go' | { status=0; while IFS=': ' read -r file _ name; do \
 	  (cd $$(dirname $$file) && $(TEST) -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s) || status=1; \
 	done; exit $$status; }
 
-bench: build $(BIN)/nsexec $(ETCD) $(RELEASE)
+bench: build $(BIN)/nsexec $(ETCD) $(RELEASE) ## the benchmarks
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(RELEASE) $(GO) run ./bench
 
 # etcd, to compare with; a module apart, too.
@@ -231,7 +251,7 @@ $(BIN)/nsexec: internal/testing/kerneltest/nsexec/main.go
 	$(GO) build -o $@ ./internal/testing/kerneltest/nsexec
 
 # What a change must pass beside the tests: formatting, vet, staticcheck, the proto files' lint, compatibility and freshness.
-verify: $(TOOLS)/stamp apidiff
+verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt would change:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
@@ -250,11 +270,11 @@ apidiff: $(TOOLS)/stamp $(RELEASE)
 	@test -n '$(RELEASE)' || { echo "apidiff needs commit $(LATEST): run git fetch --unshallow"; exit 1; }
 	cd .cache/$(LATEST) && $(TOOLS)/apidiff -m -w exported $(MODULE)
 	$(TOOLS)/apidiff -m -incompatible .cache/$(LATEST)/exported $(MODULE) >.cache/apidiff 2>&1 || { cat .cache/apidiff; exit 1; }
-	! grep -vE '^Ignoring internal package|^- \./proto/swarmnet/v1\.\w+(Client|Server)\.\w+: added$$' .cache/apidiff
+	grep -vE '^Ignoring internal package|^- \./proto/swarmnet/v1\.\w+(Client|Server)\.\w+: added$$' .cache/apidiff && exit 1; test $$? = 1
 
 # Generated code is committed beside the proto files, and the reference of the API within its page of the manual.
 APIDOC = cd proto && PATH=$(TOOLS):$$PATH buf build -o - | $(GO) run ../internal/apidoc $(1)
-proto: $(TOOLS)/stamp
+proto: $(TOOLS)/stamp ## regenerate code and docs from the proto files
 	cd proto && PATH=$(TOOLS):$$PATH buf lint && PATH=$(TOOLS):$$PATH buf generate
 	$(call APIDOC,$(CURDIR)/docs/api.md)
 	$(GO) run ./internal/speclevel/gen level_gen.go
@@ -277,8 +297,8 @@ $(NODE)/stamp: tools/node/package.json tools/node/package-lock.json
 	cd $(NODE) && npm ci --ignore-scripts --no-audit --no-fund
 	touch $@
 
-fmt:
+fmt: ## format the Go code
 	gofmt -w $$(git ls-files '*.go')
 
-clean:
+clean: ## remove all that make has built
 	rm -rf bin dist .cache

@@ -9,13 +9,12 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 // opensslFiles makes authorities with openssl, and returns a function that joins their files.
 func opensslFiles(t *testing.T) func(names string) []byte {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed")
-	}
+	needs.Programs(t, "openssl")
 	cmd := exec.Command("sh", "-ec", `
 		printf '[req]\ndistinguished_name=dn\n[dn]\n' >cnf
 		cert() { n=$1; shift; openssl req -config cnf -x509 -nodes -subj /CN=$n -keyout $n.key -out $n "$@"; }

@@ -10,7 +10,7 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 
 packages: KINDS := deb,rpm
 release: KINDS := deb,rpm,archive,image,components
-packages release: $(PACKER)
+packages release: $(PACKER) ## debs and rpms in dist/; make release adds archives and the image
 	stage=$$(mktemp -d); trap 'rm -rf "$$stage"' EXIT; \
 	TZ=UTC SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) $(GO) run ./internal/docgen "$$stage/docs"; \
 	for arch in $(ARCHS); do \
@@ -24,18 +24,18 @@ $(PACKER): $(wildcard tools/release/*)
 
 # Two releases are equal, `go install` works, and the files for Vagrant and Kind are valid. test-deploy-files only has the last.
 test-deploy-files: DEPLOYFLAGS := -short
-test-deploy test-deploy-files:
+test-deploy test-deploy-files: ## reproducible releases, go install, and the files in deploy/
 	$(GO) test -C tools/release -vet=off -ldflags=-w -count=1 -timeout 30m $(DEPLOYFLAGS) . $(REPORT)
 
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
 HOSTSTEST = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 ./e2e/hosts
 ONHOSTS = $(HOSTSTEST) -timeout 40m $(REPORT)
-e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE))
+e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE)) ## install, upgrade, reboot and purge on machines with systemd
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
 # The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
-e2e-hosts-vm: build hosts-packages $(MACHINE)
+e2e-hosts-vm: build hosts-packages $(MACHINE) ## e2e-hosts with a machine in QEMU
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
 

@@ -130,9 +130,7 @@ func TestE2ESocketGroup(t *testing.T) {
 
 func TestE2EAdminCertOfTheFirstVersion(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
 		t.Skip("make e2e-long builds the older version from the history, which a shallow clone lacks")

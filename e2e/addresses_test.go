@@ -121,7 +121,7 @@ func (c cluster) swap(addrs map[string]string) {
 	}
 	for n, addr := range addrs {
 		c.readdress(n, addr)
-		c.onHost(n, "ip link add pods up type bridge; ip addr add 198.51.100.1/24 dev pods")
+		c.sh(n, "ip link add pods up type bridge; ip addr add 198.51.100.1/24 dev pods")
 	}
 	for n := range addrs {
 		c.startDaemon(n, "--advertise-addr=")

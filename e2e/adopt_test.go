@@ -3,10 +3,11 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 // ownPlugin installs swarmnet-cni in a directory of the test, and returns its path.
@@ -27,12 +28,8 @@ func (c engineLab) callPlugin(command, id, ifname, network, more string) string 
 }
 
 func TestE2EPluginAdoptsNamespaces(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip(err)
-	}
+	long(t)
+	needs.Programs(t, "ip")
 	t.Parallel()
 	c := upForEngines(t)
 	const in, theirs = "nsenter --net=/run/netns/a ", "ip -4 -o addr show eth0; ip route show dev eth0"
@@ -80,11 +77,11 @@ func TestE2EPluginAdoptsNamespaces(t *testing.T) {
 	c.do("n2", "ip netns del b")
 	c.published("n1", 8080, 1)
 	c.ok(c.Start(t.Context(), "n2"))
-	c.until("n2", c.callPlugin("STATUS", "", "", "app", "")+"; ! swarmnet ps -a | grep ' b$'")
+	c.until("n2", c.callPlugin("STATUS", "", "", "app", "")+"; swarmnet ps -a >all; absent ' b$' all")
 	c.do("n2", c.callPlugin("DEL", "b", "eth0", "app", "")+"; swarmnet ps -a | grep ' c$'")
 
 	c.do("n2", c.callPlugin("GC", "", "", "app", `,"cni.dev/valid-attachments":[{"containerID":"a","ifname":"net1"}]`))
-	c.until("n2", check+"; ! swarmnet ps -a | grep ' c$'")
+	c.until("n2", check+"; swarmnet ps -a >all; absent ' c$' all")
 	c.do("n2", c.callPlugin("DEL", "a", "net1", "app", "")+"\n"+in+"ip link show net2; ! "+in+"ip link show net1")
 	c.fails("n2", check, "no endpoint")
 	c.do("n2", c.callPlugin("DEL", "a", "net2", "bridge", ""))

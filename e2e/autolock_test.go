@@ -23,18 +23,6 @@ func (c cluster) unlockKeyIn(out string) string {
 	return key
 }
 
-// scriptSays waits until a script on a node prints a text, on either stream.
-func (c cluster) scriptSays(node, script, want string) {
-	c.t.Helper()
-	labtest.Eventually(c.t, fmt.Sprintf("`%s` on %s to say %q", script, node, want), func() error {
-		r, err := c.Run(c.t.Context(), node, "bash", "-c", script)
-		if err == nil && !strings.Contains(r.Stdout+r.Stderr, want) {
-			err = errors.New(r.Stdout + r.Stderr)
-		}
-		return err
-	})
-}
-
 func (c cluster) awaitLockState(node, want string) {
 	c.t.Helper()
 	c.scriptSays(node, "swarmnet cluster info -f '{{.State}} {{.Role}} autolock={{.Autolock}}'", want)
@@ -73,9 +61,7 @@ func (c cluster) diskIsSealed(node string) {
 
 func TestE2EAutolock(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	config := lab.Config{Binary: binary, Managers: 3, Workers: 1, InitArgs: []string{"--node-down-after", "5m"}}
 	c := cluster{labtest.Up(t, config), t}
 	c.bash("n1", "swarmnet service create --name web --mode global -p 8080:80 -- swarmnet whoami")

@@ -6,9 +6,7 @@ import "testing"
 // root. It cannot renew its certificate first, because the quorum needs it.
 func TestE2EUnlockWithoutQuorumAfterBothRotations(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	c := up(t)
 	c.must("n1", "cluster", "update", "--autolock")
 	if err := c.Kill("n3"); err != nil {

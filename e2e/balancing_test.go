@@ -8,15 +8,16 @@ import (
 
 	"github.com/swarmnet/swarmnet/cli/probe"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // manyClients gives the host outside the addresses of 198.18.0.0/16, and the nodes a route to them.
 func (c cluster) manyClients(nodes ...string) {
-	c.onHost(lab.Outside, "ip route add local 198.18.0.0/16 dev lo")
+	c.sh(lab.Outside, "ip route add local 198.18.0.0/16 dev lo")
 	for _, n := range nodes {
-		c.onHost(n, "ip route add 198.18.0.0/16 via "+lab.Addr(lab.Outside).String())
+		c.sh(n, "ip route add 198.18.0.0/16 via "+lab.Addr(lab.Outside).String())
 	}
 }
 
@@ -42,10 +43,8 @@ func (c cluster) tasksOfClients(clients int, nodes ...string) map[string]string 
 }
 
 func TestE2EAffinityOfAThousandClients(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	needPrograms(t, "ip")
+	slow(t, 60)
+	needs.Programs(t, "ip")
 	t.Parallel()
 	s, nodes := stacks{cluster: managerWithWorkers(t, 2)}.with(t), []string{"n1", "n2", "n3"}
 	s.manyClients(nodes...)
@@ -73,7 +72,7 @@ func TestE2EAffinityOfAThousandClients(t *testing.T) {
 }
 
 func TestE2EBalancingOptions(t *testing.T) {
-	needPrograms(t, "ip")
+	needs.Programs(t, "ip")
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 1)}.with(t)
 	s.run(0, `swarmnet network create -d overlay --attachable app
@@ -125,7 +124,7 @@ func TestE2EBalancingOptions(t *testing.T) {
 func TestE2EIPVSBesideOtherBalancers(t *testing.T) {
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.IPVS)
-	needPrograms(t, "ip")
+	needs.Programs(t, "ip")
 	c := policyLab{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1, Balancer: "ipvs"}), t}}
 	c.manyClients("n1", "n2")
 	restart := func(balancer string) {
@@ -147,9 +146,7 @@ func TestE2EIPVSBesideOtherBalancers(t *testing.T) {
 }
 
 func TestE2EBalancingAndOlderWorker(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	release := os.Getenv("SWARMNET_RELEASE")
 	if release == "" {
 		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")

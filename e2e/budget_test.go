@@ -35,9 +35,7 @@ func TestE2EBudgetCanBeChanged(t *testing.T) {
 
 // TestE2EFullBudgetFits fills the budget with tasks and their history, and restarts the manager. No node takes them.
 func TestE2EFullBudgetFits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	for _, size := range []struct{ replicas, env int }{{5600, 1}, {720, 100_000}} {
 		t.Run(fmt.Sprint(size.replicas), func(t *testing.T) {
 			c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
@@ -77,7 +75,7 @@ func (c cluster) peakBelow(mebibytes int) {
 	c.t.Helper()
 	nodes, err := c.Nodes()
 	c.succeeds(err)
-	out := c.administer("n1", fmt.Sprintf("awk '/VmHWM/ { printf $2 }' /proc/%d/status", nodes[0].Daemon.PID))
+	out := c.sh("n1", fmt.Sprintf("awk '/VmHWM/ { printf $2 }' /proc/%d/status", nodes[0].Daemon.PID))
 	kibibytes, err := strconv.Atoi(out)
 	c.succeeds(err)
 	if c.t.Logf("peak: %d MiB", kibibytes>>10); kibibytes>>10 >= mebibytes {

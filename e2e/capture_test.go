@@ -116,9 +116,7 @@ func (c cluster) daemonsMemory() (sizes []int) {
 
 func TestE2ECaptureWhoseReaderStallsOrDies(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	curl := interpreter(t, "curl", "--version")
 	c := managerWithWorkers(t, 1)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

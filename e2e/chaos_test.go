@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -26,10 +27,8 @@ const chaosFor = 100 * time.Second
 // must agree with its desired state, every name, virtual address and published port must answer on every node, and
 // nothing may be left of removed objects. chaosdata_test.go has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	needPrograms(t, "nft", "curl")
+	slow(t, 60)
+	needs.Programs(t, "nft", "curl")
 	seed, duration := chaosOptions(t, chaosFor)
 	c := newChaos(up(t), seed)
 	for end := time.Now().Add(duration); time.Now().Before(end); {

@@ -25,9 +25,7 @@ func (c cluster) look(node string, args ...string) (out []verdict, status int) {
 // sysctl sets a value on a node. It does not need the program sysctl, which some machines lack.
 func (c cluster) sysctl(node, path, value string) {
 	c.t.Helper()
-	if r, err := c.Run(c.t.Context(), node, "sh", "-c", "echo "+value+" > /proc/sys/"+path); err != nil || r.Code != 0 {
-		c.t.Fatalf("%s=%s on %s: %v %s", path, value, node, err, r.Stderr)
-	}
+	c.sh(node, "echo "+value+" > /proc/sys/"+path)
 }
 
 func TestE2EDoctor(t *testing.T) {

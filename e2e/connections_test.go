@@ -268,10 +268,7 @@ func (c cluster) idleConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range three {
-		r, err := c.Run(t.Context(), n, "sh", "-c", fmt.Sprintf("sh %s && for f in /run/swarmnet/netns/*; do nsenter --net=$f sh %s || exit 1; done", script, script))
-		if err != nil || r.Code != 0 {
-			t.Fatalf("%s: %v %+v", n, err, r)
-		}
+		c.sh(n, fmt.Sprintf("sh %s; for f in /run/swarmnet/netns/*; do nsenter --net=$f sh %[1]s; done", script))
 	}
 	hold := func(url string) []string {
 		return []string{"probe", "hold", "--count", "4", "--every", (hour * 4 / 3).String(), "--duration", "1h", "--timeout", clientTimeout, url}

@@ -35,9 +35,7 @@ func (b *browser) logFirstContent() {
 
 // TestE2EDashboard uses the page in Chromium while a cluster works, and while more and more of it fails.
 func TestE2EDashboard(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	c := up(t)
 	b := c.browser("n1")
 	c.createWeb()

@@ -15,9 +15,7 @@ import (
 // TestE2EDashboardLarge shows 100 nodes and 2,000 tasks in at most 150 KB. A lab of that size needs too many
 // processors, so a stand-in answers for the managers.
 func TestE2EDashboardLarge(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	c, b := loneBrowser(t)
 	managers := newLargeCluster()
 	url := c.dashboardOf(managers)

@@ -52,9 +52,7 @@ func (b *browser) mapHas(names ...string) {
 
 // TestE2EDashboardMap uses the map with managers that report given flows and findings.
 func TestE2EDashboardMap(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	c, b := loneBrowser(t)
 	m := withServices(strings.Fields(shopServices)...)
 	m.setFlows(shopFlows)

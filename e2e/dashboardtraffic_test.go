@@ -32,9 +32,7 @@ func (b *browser) agreesWithDoctor(c cluster, text string) {
 
 // TestE2EDashboardOfTraffic shows the connections of a real cluster on the map. Then a worker drops VXLAN.
 func TestE2EDashboardOfTraffic(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	nft, curl := interpreter(t, "nft", "--version"), interpreter(t, "curl", "--version")
 	c := managerWithWorkers(t, 2)
 	b := c.browser("n1")
@@ -87,14 +85,14 @@ stack blog_db 3306`)
 
 	c.rm("shop_mail")
 	b.await(`document.title == "swarmnet"`)
-	c.administer("n3", nft+` 'add table inet other; add chain inet other in { type filter hook input priority 0; }
+	c.sh("n3", nft+` 'add table inet other; add chain inet other in { type filter hook input priority 0; }
 		add rule inet other in udp dport 4789 drop'`)
 	t.Log("dropped VXLAN is shown after", b.shows("#problems", "n3.*4789"))
 	b.agreesWithDoctor(c, "4789")
 	b.click("nav a")
 	b.shows(".node.failed", "^n3 faulty")
 	b.shows("#totals", "3 / 3 1 faulty")
-	c.administer("n3", nft+" delete table inet other")
+	c.sh("n3", nft+" delete table inet other")
 	b.agreesWithDoctor(c, "")
 	b.await(`document.title == "swarmnet"`)
 }

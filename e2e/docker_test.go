@@ -107,7 +107,7 @@ func (c engineLab) dockersAreMembers() {
 	c.ok(c.Stop("n1", false))
 	c.do("n2", "docker rm -f $(docker ps -aq)")
 	c.nothingLeft()
-	c.until("n2", "! grep veth /proc/net/dev")
+	c.until("n2", "absent veth /proc/net/dev")
 }
 
 func TestContainersOfDockerOutliveRestarts(t *testing.T) {
@@ -173,9 +173,9 @@ func TestE2EDockersSocketAsALinkToOurs(t *testing.T) {
 	c := engineLab{hosts(t, 1)}
 	c.do("n1", "ln -s /run/swarmnet/docker.sock /run/docker.sock")
 	c.until("n1", "cat "+filepath.Join(c.Dir(), "n1", "daemon.log"), "no engine of Docker to serve")
-	c.do("n1", "swarmnet doctor >found || true; grep -q daemon found; ! grep '^[a-zA-Z ]* docker ' found")
+	c.do("n1", "swarmnet doctor >found || true; grep -q daemon found; absent '^[a-zA-Z ]* docker ' found")
 	c.ok(c.Stop("n1", true))
-	c.do("n1", "swarmnet daemon reset >said; ! grep Docker said")
+	c.do("n1", "swarmnet daemon reset >said; absent Docker said")
 }
 
 // The engine tells a container's labels only after its start.
@@ -190,7 +190,7 @@ func TestContainersOfDockerHaveTheirPolicyFromTheStart(t *testing.T) {
 		c.do("n2", "docker restart -t 0 one")
 	}
 	c.published("n1", 8080, 1)
-	c.do("n1", "! swarmnet logs guest | grep '\"local\":\"10.7'")
+	c.do("n1", "swarmnet logs guest >log; absent '\"local\":\"10.7' log")
 	c.do("n2", "docker rm -f one;"+dockerRun("--name two --network app --ip 10.7.0.77"))
 	c.until("n1", "swarmnet logs guest | grep '\"local\":\"10.7'")
 

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
@@ -17,16 +16,7 @@ type page struct{ cluster }
 // piece.
 func (p page) types(node, line string, pieces ...string) string {
 	p.t.Helper()
-	r, err := p.Run(p.t.Context(), node, "sh", "-c", "swarmnet "+line)
-	if err != nil || r.Code != 0 {
-		p.t.Fatalf("%s: swarmnet %s: status %d, %v: %s%s", node, line, r.Code, err, r.Stdout, r.Stderr)
-	}
-	for _, s := range pieces {
-		if !strings.Contains(r.Stdout, s) {
-			p.t.Errorf("%s: swarmnet %s does not say %q: %s", node, line, s, r.Stdout)
-		}
-	}
-	return strings.TrimSpace(r.Stdout)
+	return p.sh(node, "swarmnet "+line, pieces...)
 }
 
 // TestE2EDockerPage runs the commands of Docker's pages on networking on one lab of two nodes.

@@ -200,7 +200,7 @@ func (u swarmUser) stackFiles() {
 	u.file("key", "one")
 	const theirs, ours = "docker stack deploy -c stack.yml shop", "swarmnet stack deploy -c stack.yml shop"
 	const versions = "swarmnet service inspect --format '{{.Update.SpecVersion}}' shop_web shop_idle"
-	u.docker(0, "! docker stack --help | grep -q '^  config' || docker stack config -c stack.yml | grep www")
+	u.docker(0, "docker stack --help | absent '^  config' || docker stack config -c stack.yml | grep www")
 	u.docker(0, theirs, "Creating network", "Creating service shop_")
 	u.dockerSoon("docker stack services shop", "1/1")
 	task := u.docker(0, "docker stack ps -q shop")

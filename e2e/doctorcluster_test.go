@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
@@ -51,9 +52,7 @@ func TestE2EFindingsAreShared(t *testing.T) {
 }
 
 func TestE2EDoctorWithoutQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	c.createWeb()
@@ -76,7 +75,7 @@ func TestE2EDoctorWithoutQuorum(t *testing.T) {
 func TestE2EDoctorLeavesIntentAlone(t *testing.T) {
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
-	c.administer("n1", `swarmnet node update --availability drain n2
+	c.sh("n1", `swarmnet node update --availability drain n2
 		swarmnet network create -d overlay app
 		create() { swarmnet service create --name "$@"; }
 		create none --replicas 0 -p 8080:80 -- nosuch
@@ -95,13 +94,13 @@ func TestE2EDoctorLeavesIntentAlone(t *testing.T) {
 func TestE2ETraceFromAnyTask(t *testing.T) {
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
-	c.administer("n1", `for n in app back; do swarmnet network create -d overlay $n; done
+	c.sh("n1", `for n in app back; do swarmnet network create -d overlay $n; done
 		create() { n=$1; shift; swarmnet service create --constraint node.hostname==$n --name "$@" -- swarmnet whoami; }
 		create n2 web --network app
 		create n2 agent --network app --mode global
 		create n1 vault --network app --allow-from agent
 		create n1 database --network back`)
-	names := strings.Fields(c.administer("n1", `for flags in "" --no-trunc --no-resolve "--no-trunc --no-resolve"; do
+	names := strings.Fields(c.sh("n1", `for flags in "" --no-trunc --no-resolve "--no-trunc --no-resolve"; do
 		swarmnet service ps $flags --format '{{.ID}} {{.Name}}' web agent; done`))
 	for _, from := range append(names, "web", "agent.n2", "agent.n2."+names[0]) {
 		c.mustSoon("n1", "trace", from, "web:80")
@@ -128,9 +127,7 @@ func TestE2ETraceFromAnyTask(t *testing.T) {
 
 // No manager finds a fault in a healthy cluster, not even while its tasks are replaced.
 func TestE2EDoctorOnHealthyClusters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	for name, cfg := range map[string]lab.Config{
 		"alone": {Managers: 1}, "plain": {Workers: 3}, "NAT": {Workers: 1, NAT: []string{lab.AllNodes}},
 		"IPv6": {Workers: 1, Underlay: lab.Underlay{IPv6: true}}, "encrypted": {Workers: 1},
@@ -142,7 +139,7 @@ func TestE2EDoctorOnHealthyClusters(t *testing.T) {
 			if name == "encrypted" && wireguard.Implementation() != "" {
 				c.must("n1", "cluster", "update", "--encrypt-all")
 			}
-			c.administer("n1", `swarmnet network create -d overlay --ipv6 app
+			c.sh("n1", `swarmnet network create -d overlay --ipv6 app
 				create() { swarmnet service create --health-tcp 80 --name "$@" -- swarmnet whoami; }
 				create web --replicas 4 --network app -p 8080:80 -p 8080:80/udp
 				create edge --mode global -p published=8081,target=80,mode=host
@@ -167,10 +164,8 @@ func TestE2EDoctorOnHealthyClusters(t *testing.T) {
 
 // Among forty nodes, doctor names the four faulty ones and no other. The log has the times.
 func TestE2EDoctorOnFortyNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	needPrograms(t, "iptables")
+	slow(t, 60)
+	needs.Programs(t, "iptables")
 	c, _ := upMany(t, 40)
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "-p", "8080:80", "--", "swarmnet", "whoami")
 	c.healthy("n1")
@@ -186,7 +181,7 @@ func TestE2EDoctorOnFortyNodes(t *testing.T) {
 		}
 	}
 	names("healthy")
-	c.administer("n7", "iptables -A INPUT -p udp --dport 4789 -j DROP")
+	c.sh("n7", "iptables -A INPUT -p udp --dport 4789 -j DROP")
 	c.succeeds(errors.Join(c.Kill("n10"), c.Kill("n20"), c.Cut("n30")))
 	names("right after the losses", "n7", "n10", "n20", "n30")
 	c.awaitOutput("n1", "swarmnet node ls | grep -c Down", "^3$")

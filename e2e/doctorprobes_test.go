@@ -3,35 +3,15 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
-
-// needPrograms skips the test if this machine lacks one of the programs.
-func needPrograms(t *testing.T, names ...string) {
-	t.Helper()
-	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("needs %s: .ci/run installs it", name)
-		}
-	}
-}
-
-// administer runs shell commands on a node, which must all succeed, and returns their output.
-func (c cluster) administer(node, script string) string {
-	c.t.Helper()
-	r, err := c.Run(c.t.Context(), node, "sh", "-ec", script)
-	if err != nil || r.Code != 0 {
-		c.t.Fatalf("%s on %s: %v: %+v", script, node, err, r)
-	}
-	return r.Stdout
-}
 
 // diagnoses waits until doctor on a node exits with a status and has a finding for each regular expression. A finding
 // reads "CHECK VERDICT FOUND cure: CURE". It returns all findings.
@@ -60,7 +40,7 @@ func (c cluster) typeCures(node, check string, findings []verdict) {
 	c.t.Helper()
 	for _, f := range findings {
 		if f.Check == check && f.Cure != "" {
-			c.administer(node, strings.Split(f.Cure, "`")[1])
+			c.sh(node, strings.Split(f.Cure, "`")[1])
 		}
 	}
 }
@@ -77,13 +57,11 @@ func managerAndWorker(t *testing.T) cluster {
 
 // With ufw's defaults on one node, doctor names the policy on both nodes, and its cures work as typed.
 func TestE2EDoctorBesideUFW(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
-	needPrograms(t, "ufw")
+	needs.Programs(t, "ufw")
 	c := managerAndWorker(t)
-	c.administer("n2", "cp -a /etc/ufw /run/ufw; mount --bind /run/ufw /etc/ufw; ufw --force enable")
+	c.sh("n2", "cp -a /etc/ufw /run/ufw; mount --bind /run/ufw /etc/ufw; ufw --force enable")
 	c.diagnoses("n1", 1,
 		"node wrong n2 .*4789/udp.*7946/tcp.*the policy of chain INPUT .* on n2 cure: on n2: `ufw allow 4789/udp")
 	c.typeCures("n2", "node-ports", c.diagnoses("n2", 1, "node-ports wrong probes from n1 do not .*7946/tcp",
@@ -94,12 +72,12 @@ func TestE2EDoctorBesideUFW(t *testing.T) {
 // Probes find rules that depend on addresses, and that close only one direction.
 func TestE2EDoctorProbes(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "iptables")
+	needs.Programs(t, "iptables")
 	c := managerAndWorker(t)
 	c.diagnoses("n1", 0, "node ok n2 .* answers on 4789/udp .*7946/tcp .*7946/udp",
 		"node-ports ok probes from n2 .*4747/tcp", "firewall ok .*reaches n2")
 	c.awaitOutput("n1", "swarmnet doctor --local", "n2 reaches a published port")
-	c.administer("n2", `iptables -A INPUT -i lo -j ACCEPT
+	c.sh("n2", `iptables -A INPUT -i lo -j ACCEPT
 		iptables -A INPUT -s 192.0.2.1 -p tcp --dport 7946 -j DROP
 		iptables -A FORWARD -d 192.0.2.1 -j REJECT`)
 	got := c.diagnoses("n2", 1, "node ok n1", "node-ports wrong probes from n1 .*7946/tcp.*rule 2 of chain INPUT",
@@ -112,7 +90,7 @@ func TestE2EDoctorProbes(t *testing.T) {
 // If the daemon must leave iptables-legacy alone, a policy there that drops forwarded packets is a fault.
 func TestE2EDoctorBesideLegacyIPTables(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "iptables-legacy")
+	needs.Programs(t, "iptables-legacy")
 	c := hosts(t, 1, "--host-firewall", "off")
 	c.box("box")
 	if r, err := c.Run(t.Context(), "n1", "iptables-legacy", "-P", "FORWARD", "DROP"); err != nil || r.Code != 0 {
@@ -125,18 +103,16 @@ func TestE2EDoctorBesideLegacyIPTables(t *testing.T) {
 // Without gossip, all tasks stay in names and balancers. A node that really fails is still noticed, even without
 // managers.
 func TestE2EGossipPortClosed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
-	needPrograms(t, "iptables")
+	needs.Programs(t, "iptables")
 	c := managerAndWorker(t)
 	c.box("box", "--network", "app")
 	for _, n := range []string{"n1", "n2"} {
-		c.administer(n, "for p in tcp udp; do iptables -A INPUT -p $p --dport 7946 -j DROP; done")
+		c.sh(n, "for p in tcp udp; do iptables -A INPUT -p $p --dport 7946 -j DROP; done")
 	}
 	labtest.Eventually(t, "node ls to warn of both nodes", func() error {
-		out := c.administer("n1", "swarmnet node ls 2>&1")
+		out := c.sh("n1", "swarmnet node ls 2>&1")
 		if !regexp.MustCompile(`gossip is cut off on "n.", "n."`).MatchString(out) {
 			return errors.New(out)
 		}
@@ -168,10 +144,10 @@ func TestE2EGossipPortClosed(t *testing.T) {
 // Settings that the daemon changes with its first network are no faults before that.
 func TestE2EDoctorOnFreshHost(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "iptables")
+	needs.Programs(t, "iptables")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}
 	c.sysctl("n1", "net/ipv4/ip_forward", "0")
-	c.administer("n1", "iptables -P FORWARD DROP; iptables -A INPUT -p udp -j DROP")
+	c.sh("n1", "iptables -P FORWARD DROP; iptables -A INPUT -p udp -j DROP")
 	for _, f := range c.diagnoses("n1", 1, "daemon wrong .*cure: start it as root: `swarmnet daemon`") {
 		if f.Verdict == "wrong" && f.Check != "daemon" {
 			t.Errorf("%+v", f)
@@ -188,13 +164,13 @@ func TestE2EDoctorOnFreshHost(t *testing.T) {
 // If the kernel refuses a change, diff and doctor name the object and the reason.
 func TestE2ERefusalIsExplained(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "nft")
+	needs.Programs(t, "nft")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
 	c.agree("n1")
 	if r, err := c.Run(t.Context(), "n1", "nft", "add table inet trial { flags owner; }"); err != nil || r.Code != 0 {
 		t.Skipf("needs tables with an owner (Linux 5.12): %v %s", err, r.Stderr)
 	}
-	c.administer("n1", `{ echo 'delete table inet swarmnet_fabric; add table inet swarmnet_fabric { flags owner; }'
+	c.sh("n1", `{ echo 'delete table inet swarmnet_fabric; add table inet swarmnet_fabric { flags owner; }'
 		sleep 3600; } 2>/dev/null | nft -i >/dev/null 2>&1 &`)
 	const why = "the kernel refuses .*inet swarmnet_fabric.*not permitted: another program owns the table"
 	c.diagnoses("n1", 1, "desired-state wrong networks are not fully applied: .*"+why)

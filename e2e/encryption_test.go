@@ -42,7 +42,7 @@ func upSecret(t *testing.T, underlay lab.Underlay, flags string) secretLab {
 	}), t}
 	s := secretLab{c, c.tap()}
 	for _, n := range three { // so that a stray packet would reach the switch
-		c.onHost(n, "ip route replace default via "+c.Addr(lab.Outside).String())
+		c.sh(n, "ip route replace default via "+c.Addr(lab.Outside).String())
 	}
 	s.do("network create -d overlay --attachable --ipv6 --subnet %s --subnet %s -o vni=%d %s secret",
 		secretSubnet, secretSubnet6, secretVNI, flags)
@@ -118,7 +118,7 @@ func (s secretLab) hasNoTunnel(node string) {
 	s.t.Helper()
 	const table = "nft list tables | grep encrypted || true; "
 	labtest.Eventually(s.t, "the tunnel of "+node+" to go", func() error {
-		if left := s.onHost(node, "ls "+cryptFile+"* || true; "+table+tunnelPID); left != "" {
+		if left := s.sh(node, "ls "+cryptFile+"* || true; "+table+tunnelPID); left != "" {
 			return fmt.Errorf("left: %s", left)
 		}
 		return nil
@@ -169,9 +169,9 @@ func TestE2EEncryptedNetwork(t *testing.T) {
 // holdUDP starts a program on a node's host that binds a UDP port.
 func (c cluster) holdUDP(node string, port int) {
 	c.t.Helper()
-	c.onHost(node, fmt.Sprintf("swarmnet whoami --port %d >/dev/null 2>&1 &", port))
+	c.sh(node, fmt.Sprintf("swarmnet whoami --port %d >/dev/null 2>&1 &", port))
 	labtest.Eventually(c.t, "the port to be bound", func() error {
-		if c.onHost(node, fmt.Sprintf("ss -Hlun sport = :%d", port)) == "" {
+		if c.sh(node, fmt.Sprintf("ss -Hlun sport = :%d", port)) == "" {
 			return fmt.Errorf("nothing has port %d", port)
 		}
 		return nil
@@ -216,9 +216,7 @@ func TestE2EEncryptionPortIsTaken(t *testing.T) {
 
 // TestE2EEncryptAll encrypts a running cluster on an IPv6 underlay, narrows a path, moves the port, and goes back.
 func TestE2EEncryptAll(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	s := upSecret(t, lab.Underlay{IPv6: true}, "")
 	s.hasNoTunnel("n1")
@@ -254,7 +252,7 @@ func TestE2EEncryptAll(t *testing.T) {
 // mishaps returns the events of schedules. Each happens to a node.
 func (s secretLab) mishaps(r *rand.Rand) map[string]func(node string) {
 	script := func(text string) func(string) { // it fails if the last event is not repaired yet
-		return func(node string) { s.onHost(node, text+" || true") }
+		return func(node string) { s.sh(node, text+" || true") }
 	}
 	all := map[string]func(string){
 		"key change": func(string) { s.replacesKeys("cluster update --rotate-encryption-keys") },
@@ -268,7 +266,7 @@ func (s secretLab) mishaps(r *rand.Rand) map[string]func(node string) {
 		"device lost without a daemon": func(node string) {
 			s.agree(node)
 			s.stopDaemon(node)
-			s.onHost(node, "nsenter -n"+cryptFile+" ip link del wg0")
+			s.sh(node, "nsenter -n"+cryptFile+" ip link del wg0")
 			entry := strings.Replace(node, "n2", "n3", 1)
 			if r := s.askWithin(300*time.Millisecond, 1, s.published(entry))[0]; r.Err == "" {
 				s.t.Errorf("vault answers without a tunnel: %+v", r)
@@ -279,7 +277,7 @@ func (s secretLab) mishaps(r *rand.Rand) map[string]func(node string) {
 		"twin lost without a daemon": func(string) {
 			s.agree("n3")
 			s.stopDaemon("n3")
-			s.onHost("n3", "nsenter -n/run/swarmnet/netns/fabric ip link del br-0")
+			s.sh("n3", "nsenter -n/run/swarmnet/netns/fabric ip link del br-0")
 			s.askWithin(300*time.Millisecond, 1, s.published("n3"))
 			s.startDaemon("n3")
 		},
@@ -298,9 +296,9 @@ func (s secretLab) mishaps(r *rand.Rand) map[string]func(node string) {
 	if wireguard.Implementation() == wireguard.Userspace {
 		all["process killed"] = script("kill -9 $(" + tunnelPID + ")")
 		all["peer without WireGuard"] = func(string) {
-			s.onHost("n3", "mount -t tmpfs none /dev/net")
+			s.sh("n3", "mount -t tmpfs none /dev/net")
 			s.unable("n3", binary, "has no WireGuard")
-			s.onHost("n3", "umount /dev/net")
+			s.sh("n3", "umount /dev/net")
 			s.restart("n3", binary)
 		}
 	}
@@ -339,9 +337,7 @@ func (s secretLab) unable(node, program, why string) {
 // TestE2EEncryptionFailsClosed captures on the switch during random schedules of three events each. The network must
 // work again after each schedule. Five schedules have every event.
 func TestE2EEncryptionFailsClosed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	schedules, err := strconv.Atoi(os.Getenv("SWARMNET_SCHEDULES"))
 	if err != nil {

@@ -28,52 +28,41 @@ func upForEngines(t *testing.T) engineLab {
 
 // enginePrelude begins each script. $1 is a directory of the node that survives its power failures. The clients must
 // not follow this machine's settings to an engine outside the lab.
-const enginePrelude = `set -e; mkdir -p "$1"; cd "$1"
+const enginePrelude = `mkdir -p "$1"; cd "$1"
 unset DOCKER_CONFIG DOCKER_CONTEXT DOCKER_TLS_VERIFY CONTAINER_HOST CONTAINER_CONNECTION
 export DOCKER_HOST=unix:///run/docker.sock HOME="$1"
 `
 
 func (c engineLab) dir(node string) string { return filepath.Join(c.Dir(), "engines", node) }
 
+// inEngineDir returns a script that runs after enginePrelude.
+func (c engineLab) inEngineDir(node, text string, pieces ...string) script {
+	return script{node: node, text: "set -- " + c.dir(node) + "; " + enginePrelude + text, pieces: pieces}
+}
+
 // try runs a script on a node and returns its output.
-func (c engineLab) try(node, script string) (string, error) {
-	r, err := c.Run(c.t.Context(), node, "sh", "-c", enginePrelude+script, "sh", c.dir(node))
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("status %d: %s%s", r.Code, r.Stdout, r.Stderr)
-	}
+func (c engineLab) try(node, text string) (string, error) {
+	r, err := c.runScript(c.inEngineDir(node, text))
 	return r.Stdout, err
 }
 
 // do runs a script, which must succeed and print all pieces.
 func (c engineLab) do(node, script string, pieces ...string) string {
 	c.t.Helper()
-	out, err := c.prints(node, script, pieces)
-	if err != nil {
-		c.t.Fatalf("%s: %s: %v", node, script, err)
-	}
-	return out
+	return c.mustScript(c.inEngineDir(node, script, pieces...))
 }
 
 // until repeats a script until it succeeds and prints all pieces.
 func (c engineLab) until(node, script string, pieces ...string) {
 	c.t.Helper()
-	labtest.Eventually(c.t, node+": "+script, func() error { _, err := c.prints(node, script, pieces); return err })
-}
-
-func (c engineLab) prints(node, script string, pieces []string) (string, error) {
-	out, err := c.try(node, script)
-	for _, p := range pieces {
-		if err == nil && !strings.Contains(out, p) {
-			err = fmt.Errorf("no %q in %s", p, out)
-		}
-	}
-	return out, err
+	c.awaitScript(c.inEngineDir(node, script, pieces...))
 }
 
 // fails runs a script, which must fail for a reason.
 func (c engineLab) fails(node, script, reason string) {
 	c.t.Helper()
-	if _, err := c.try(node, script); err == nil || !strings.Contains(err.Error(), reason) {
+	r, err := c.runScript(c.inEngineDir(node, script))
+	if r.Code == 0 || !strings.Contains(r.Stdout+r.Stderr, reason) {
 		c.t.Errorf("%s: %s: got %v, want a failure with %q", node, script, err, reason)
 	}
 }

@@ -18,7 +18,7 @@ func serviceFaults() (all []fault) {
 		all = append(all, fault{
 			name: name, object: "service " + name, says: says, mend: mend, quick: true,
 			inject: func(c cluster) {
-				c.administer("n1", fmt.Sprintf("swarmnet service create -d --name %s -p %d:80 --restart-delay 2s "+
+				c.sh("n1", fmt.Sprintf("swarmnet service create -d --name %s -p %d:80 --restart-delay 2s "+
 					"--update-monitor 10ms --drain-delay 1ms --constraint node.hostname==n2 %s", name, published, args))
 			},
 			works: func(c cluster) { c.answers(port("n1", published)) },
@@ -28,7 +28,7 @@ func serviceFaults() (all []fault) {
 	fixed := func(name string) func(cluster, string) { return byHand("n1", "swarmnet service update "+name+whoami) }
 	then := func(f *fault, script string) {
 		first := f.inject
-		f.inject = func(c cluster) { first(c); c.awaitRunning(f.name, 1); c.administer("n1", script) }
+		f.inject = func(c cluster) { first(c); c.awaitRunning(f.name, 1); c.sh("n1", script) }
 	}
 
 	add("loopback", "-- swarmnet probe nameserver --listen 127.0.0.1:80",
@@ -92,7 +92,7 @@ func serviceFaults() (all []fault) {
 
 // workerFaults returns faults of the host n3.
 func workerFaults() []fault {
-	on := func(node, script string) func(cluster) { return func(c cluster) { c.administer(node, script) } }
+	on := func(node, script string) func(cluster) { return func(c cluster) { c.sh(node, script) } }
 	start := func(c cluster, _ string) { c.startDaemon("n3") }
 	const rule = "dropped by rule 1 of chain "
 	all := []fault{{
@@ -102,7 +102,7 @@ func workerFaults() []fault {
 	}, {
 		name: "held port", says: `published-port .*8081.*swarmnet \(pid \d+\).* cure: on n3: stop that`, quick: true,
 		inject: func(c cluster) {
-			c.administer("n3", "swarmnet whoami --port 8081 >/dev/null 2>&1 & echo $! >/run/holder")
+			c.sh("n3", "swarmnet whoami --port 8081 >/dev/null 2>&1 & echo $! >/run/holder")
 			c.answers(port("n3", 8081))
 			c.must("n1", "service", "update", "--publish-add", "8081:80", "web")
 		},
@@ -129,10 +129,10 @@ func workerFaults() []fault {
 	}, {
 		name: "stub without name servers", says: `name-server no answer from the name server 127.0.0.53`,
 		inject: func(c cluster) {
-			c.administer("n3", `echo nameserver 127.0.0.53 >/run/resolv; mount --bind /run/resolv /etc/resolv.conf
+			c.sh("n3", `echo nameserver 127.0.0.53 >/run/resolv; mount --bind /run/resolv /etc/resolv.conf
 				swarmnet probe nameserver --listen 127.0.0.53:53 .=SERVFAIL a.test=SERVFAIL >/dev/null 2>&1 &`)
 			c.healthy("n1")
-			c.administer("n3", "for i in 1 2 3; do swarmnet run --rm -- swarmnet probe dns a.test; done")
+			c.sh("n3", "for i in 1 2 3; do swarmnet run --rm -- swarmnet probe dns a.test; done")
 		},
 		mend: byHand("n3", `swarmnet probe nameserver --listen 127.0.0.54:53 >/dev/null 2>&1 &
 			echo nameserver 127.0.0.54 >/run/resolv`),
@@ -142,16 +142,16 @@ func workerFaults() []fault {
 	}, {
 		name: "address stolen", says: `address another host, with MAC 02:00:00:00:00:99`,
 		inject: func(c cluster) {
-			c.administer(lab.Outside, takeAddress)
+			c.sh(lab.Outside, takeAddress)
 			for _, n := range []string{"n1", "n2"} {
-				c.administer(n, "ip neigh replace 192.0.2.3 lladdr 02:00:00:00:00:99 dev eth0")
+				c.sh(n, "ip neigh replace 192.0.2.3 lladdr 02:00:00:00:00:99 dev eth0")
 			}
 			c.awaitOutput("n1", "swarmnet node ls", "n3 +Down")
 		},
 		mend: func(c cluster, _ string) {
-			c.administer(lab.Outside, "ip link del twin")
+			c.sh(lab.Outside, "ip link del twin")
 			for _, n := range []string{"n1", "n2"} {
-				c.administer(n, "ip neigh del 192.0.2.3 dev eth0")
+				c.sh(n, "ip neigh del 192.0.2.3 dev eth0")
 			}
 		},
 	}, {
@@ -178,7 +178,7 @@ func workerFaults() []fault {
 		inject: func(c cluster) {
 			nodes, err := c.Nodes()
 			c.succeeds(err)
-			c.administer("n3", fmt.Sprint("kill -STOP ", nodes[2].Daemon.PID))
+			c.sh("n3", fmt.Sprint("kill -STOP ", nodes[2].Daemon.PID))
 		},
 		mend: func(c cluster, _ string) { c.succeeds(c.Stop("n3", true)); c.startDaemon("n3") },
 	}, {
@@ -196,7 +196,7 @@ func workerFaults() []fault {
 		name: "route overlaps", object: "cluster", says: `subnets .*network spare overlaps 10.98.0.0/25.* n3`,
 		inject: func(c cluster) {
 			c.must("n1", "network", "create", "-d", "overlay", "--subnet", "10.98.0.0/24", "spare")
-			c.administer("n3", "ip route add 10.98.0.0/25 via 192.0.2.254")
+			c.sh("n3", "ip route add 10.98.0.0/25 via 192.0.2.254")
 		},
 	}}
 	for i := range all {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -38,13 +39,13 @@ func typed(oldNew ...string) func(cluster, string) {
 		if line == nil {
 			c.t.Fatalf("no command in %q", cure)
 		}
-		c.administer(node, strings.NewReplacer(oldNew...).Replace(line[1]))
+		c.sh(node, strings.NewReplacer(oldNew...).Replace(line[1]))
 	}
 }
 
 // byHand returns a function that follows a cure without a command.
 func byHand(node, script string) func(cluster, string) {
-	return func(c cluster, _ string) { c.administer(node, script) }
+	return func(c cluster, _ string) { c.sh(node, script) }
 }
 
 // faults returns the findings with the verdict wrong. The exit status must agree with them.
@@ -102,9 +103,9 @@ func (c cluster) awaitFindings(faults []fault) (cures []string) {
 // injectAndMend gives a healthy cluster some faults at once, and follows doctor's cures.
 func injectAndMend(t *testing.T, faults ...fault) {
 	t.Parallel()
-	needPrograms(t, "iptables", "nft")
+	needs.Programs(t, "iptables", "nft")
 	c := managerWithWorkers(t, 2)
-	c.administer("n1", `swarmnet network create -d overlay app
+	c.sh("n1", `swarmnet network create -d overlay app
 		swarmnet service create --name web --mode global --network app -p 8080:80 -- swarmnet whoami`)
 	c.healthy("n1")
 	for _, f := range faults {
@@ -129,22 +130,18 @@ func injectAndMend(t *testing.T, faults ...fault) {
 
 // TestE2EDoctorNamesEachFault gives each fault a cluster of its own.
 func TestE2EDoctorNamesEachFault(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	for _, f := range slices.Concat(serviceFaults(), workerFaults()) {
 		t.Run(f.name, func(t *testing.T) { injectAndMend(t, f) })
 	}
 }
 
 func TestE2EDoctorNamesFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	t.Parallel()
-	slow := func(f fault) bool { return !f.quick }
-	t.Run("services at once", func(t *testing.T) { injectAndMend(t, slices.DeleteFunc(serviceFaults(), slow)...) })
-	for _, f := range slices.DeleteFunc(workerFaults(), slow) {
+	lengthy := func(f fault) bool { return !f.quick }
+	t.Run("services at once", func(t *testing.T) { injectAndMend(t, slices.DeleteFunc(serviceFaults(), lengthy)...) })
+	for _, f := range slices.DeleteFunc(workerFaults(), lengthy) {
 		t.Run(f.name, func(t *testing.T) { injectAndMend(t, f) })
 	}
 }
@@ -159,7 +156,7 @@ func TestContainersLongHaveTheirFaultsNamed(t *testing.T) {
 					c.withWhoami("n2")
 					c.awaitContainerd("n2")
 				}
-				c.administer("n1", "swarmnet service create -d --dns 192.0.2.254 --restart-delay 2s "+
+				c.sh("n1", "swarmnet service create -d --dns 192.0.2.254 --restart-delay 2s "+
 					"--update-monitor 10ms --name "+name+" "+args)
 			},
 			works: func(c cluster) { c.awaitRunning(name, 1) },

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -39,7 +40,7 @@ func withFront(t *testing.T, managers, workers int, flags ...string) cluster {
 // hasFront reports whether the kernel of a node has both addresses.
 func (c cluster) hasFront(node string) bool {
 	c.t.Helper()
-	out := c.administer(node, "ip address show dev eth0")
+	out := c.sh(node, "ip address show dev eth0")
 	return strings.Contains(out, front4.String()+"/32") && strings.Contains(out, front6.String()+"/128")
 }
 
@@ -129,7 +130,7 @@ func TestE2EFloatingKeepsConnections(t *testing.T) {
 	t.Parallel()
 	c := withFront(t, 1, 2)
 	for _, n := range three { // a former holder would route to the new one, and so hide a missing announcement
-		c.administer(n, fmt.Sprintf("ip route add blackhole %s; ip -6 route add blackhole %s", front4, front6))
+		c.sh(n, fmt.Sprintf("ip route add blackhole %s; ip -6 route add blackhole %s", front4, front6))
 	}
 	c.must("n1", "address", "move", "front", "n2")
 	clients := c.frontClients()
@@ -194,7 +195,7 @@ func TestE2EFloatingWithoutManagers(t *testing.T) {
 	lan := c.watchFront()
 	c.succeeds(c.Heal(second))
 	c.awaitMetrics([]string{third}, `floating_conflicts_total{address="front"} > 0`)
-	c.administer(second, fmt.Sprintf("ip address change %s/32 dev eth0 metric 7777 noprefixroute; "+
+	c.sh(second, fmt.Sprintf("ip address change %s/32 dev eth0 metric 7777 noprefixroute; "+
 		"ip address change %s/128 dev eth0 metric 7777 noprefixroute nodad preferred_lft 0", front4, front6))
 	lan.settlesOn(third) // not because the address has expired: it is now there for good
 	c.succeeds(c.Start(t.Context(), second))
@@ -204,35 +205,35 @@ func TestE2EFloatingWithoutManagers(t *testing.T) {
 // The address is repaired, defended and diagnosed, and leaves a host with its node.
 func TestE2EFloatingOnItsHost(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "nft")
+	needs.Programs(t, "nft")
 	c := withFront(t, 1, 1)
 	c.must("n1", "address", "move", "front", "n2")
 	c.diagnoses("n2", 0, "floating ok n2 answers probes from n1 for front")
 
-	c.administer("n2", fmt.Sprintf("ip address del %s/128 dev eth0; nft delete table arp swarmnet_floating", front6))
+	c.sh("n2", fmt.Sprintf("ip address del %s/128 dev eth0; nft delete table arp swarmnet_floating", front6))
 	c.awaitMetrics([]string{"n2"}, "drift_repaired_total > 1")
 	c.frontOn("n2")
 	c.agree("n1", "n2")
 
-	c.administer("n1", fmt.Sprintf("nft 'add table ip lan; "+
+	c.sh("n1", fmt.Sprintf("nft 'add table ip lan; "+
 		"add chain ip lan in { type filter hook input priority 0; }; add rule ip lan in ip saddr %s drop'", front4))
 	c.diagnoses("n1", 1, "floating wrong .*the LAN does not let this one through")
-	c.administer("n1", "nft delete table ip lan")
+	c.sh("n1", "nft delete table ip lan")
 
 	mac := c.macOf(lab.Outside)
-	c.administer(lab.Outside, fmt.Sprintf("ip address add %s/32 dev eth0", front4))
+	c.sh(lab.Outside, fmt.Sprintf("ip address add %s/32 dev eth0", front4))
 	c.frontReported("n2", mac)
 	c.diagnoses("n2", 1, "floating wrong .*MAC "+mac)
-	c.administer(lab.Outside, fmt.Sprintf("ip address del %s/32 dev eth0", front4))
+	c.sh(lab.Outside, fmt.Sprintf("ip address del %s/32 dev eth0", front4))
 
-	c.administer("n1", "ip address add 198.51.100.1/24 dev eth0")
-	c.administer(lab.Outside, "ip address add 198.51.100.9/24 dev eth0")
+	c.sh("n1", "ip address add 198.51.100.1/24 dev eth0")
+	c.sh(lab.Outside, "ip address add 198.51.100.9/24 dev eth0")
 	c.refused("n1", 1, []string{mac}, "address", "create", "--ip", "198.51.100.9", "taken")
 
 	bare := func(node string) {
 		t.Helper()
 		labtest.Eventually(t, node+" to have nothing of the address", func() error {
-			if out := c.administer(node, "nft list tables; ip address"); strings.Contains(out, "swarmnet_floating") ||
+			if out := c.sh(node, "nft list tables; ip address"); strings.Contains(out, "swarmnet_floating") ||
 				strings.Contains(out, "metric 7777") {
 				return fmt.Errorf("it has\n%s", out)
 			}
@@ -248,13 +249,11 @@ func TestE2EFloatingOnItsHost(t *testing.T) {
 
 // Each of Debian's firewalls lets the frames of the election and the segments of a handover through.
 func TestE2EFloatingBesideFirewalls(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	for _, f := range hostFirewalls {
 		t.Run(f.name, func(t *testing.T) {
-			needPrograms(t, f.program)
+			needs.Programs(t, f.program)
 			c, workers := withFront(t, 1, 2, "--constraint", "node.role==worker"), []string{"n2", "n3"}
 			open := map[string]string{
 				"ufw":       "ufw allow 7946; ufw allow 4789/udp",

@@ -51,7 +51,7 @@ func (c cluster) watchFront() lanWatch {
 }
 
 func (c cluster) macOf(node string) string {
-	_, rest, _ := strings.Cut(c.administer(node, "ip link show dev eth0"), "link/ether ")
+	_, rest, _ := strings.Cut(c.sh(node, "ip link show dev eth0"), "link/ether ")
 	return strings.Fields(rest)[0]
 }
 
@@ -94,10 +94,14 @@ func (w lanWatch) longest(is func(macs []string) bool) (most int) {
 	return most
 }
 
-func TestE2EFloatingFaults(t *testing.T) { floatingFaults(t, 8) }
+func TestE2EFloatingFaults(t *testing.T) {
+	long(t)
+	floatingFaults(t, 8)
+}
 
 // TestE2EFloatingFaultsAtLength also checks the bounds: two nodes answer for 2 s at most, and none for 5 s at most.
 func TestE2EFloatingFaultsAtLength(t *testing.T) {
+	slow(t, 60)
 	if none, two := floatingFaults(t, 80); none > 16 || two > 7 {
 		t.Errorf("no node answered in %d rounds in a row, and two in %d: 16 and 7 are allowed", none, two)
 	}
@@ -106,9 +110,6 @@ func TestE2EFloatingFaultsAtLength(t *testing.T) {
 // floatingFaults gives up to two of three nodes random faults, mostly the holder. It returns the most rounds in a row
 // in which no node answered, and in which two did.
 func floatingFaults(t *testing.T, count int) (none, two int) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
 	t.Parallel()
 	c := withFront(t, 3, 0)
 	seed := rand.Uint64()
@@ -121,7 +122,7 @@ func floatingFaults(t *testing.T, count int) (none, two int) {
 		return func(n string) error {
 			nodes, err := c.Nodes()
 			if at := slices.IndexFunc(nodes, func(s lab.NodeStatus) bool { return s.Name == n }); at >= 0 {
-				c.administer(n, fmt.Sprintf("kill -%s %d", name, nodes[at].Daemon.PID))
+				c.sh(n, fmt.Sprintf("kill -%s %d", name, nodes[at].Daemon.PID))
 			}
 			return err
 		}

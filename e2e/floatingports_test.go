@@ -68,9 +68,7 @@ func TestE2EPortsOnFloatingAddresses(t *testing.T) {
 
 // TestE2EDashboardOfAddresses shows floating addresses in a browser, with and without a holder.
 func TestE2EDashboardOfAddresses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	c := managerWithWorkers(t, 1)
 	b := c.browser("n1")
 	c.bash("n1", `swarmnet address create --ip 192.0.2.100 --constraint node.role==worker front

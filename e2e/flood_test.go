@@ -108,9 +108,7 @@ func (c cluster) createWhoami(name string, port, replicas int, flags ...string) 
 // TestE2ENoFailedRequestWhileTasksComeAndGo shows that changes in a cluster do not affect the clients of a service,
 // whichever node they use, over existing and over new connections.
 func TestE2ENoFailedRequestWhileTasksComeAndGo(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	c.createWhoami("web", 8080, 2)
@@ -125,9 +123,7 @@ func TestE2ENoFailedRequestWhileTasksComeAndGo(t *testing.T) {
 }
 
 func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	flags := []string{"--update-monitor", "100ms", "--update-parallelism", strconv.Itoa(labtest.Load(5))}
 	managers := 3
 	if labtest.Patience(time.Second) > time.Second {
@@ -158,9 +154,7 @@ func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 // TestE2ENoFailedRequestWithoutDaemons shows that clients do not notice the absence of daemons and managers, because
 // the state in the kernel remains. That holds even if the disk has older assignments than the kernel, as n1's has.
 func TestE2ENoFailedRequestWithoutDaemons(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	c.bash("n1", "until mkdir "+c.Dir()+"/n1/data/agent/assignments.tmp; do sleep .1; done") // every save fails

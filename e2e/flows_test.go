@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -172,10 +173,8 @@ func (c policyLab) followFlows(flags string) func(flowCounts) {
 // TestE2EFlowsOverTime follows the counts through a reused address, restarts of a daemon, and its setting.
 func TestE2EFlowsOverTime(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	needPrograms(t, "nft", "nsenter")
+	slow(t, 60)
+	needs.Programs(t, "nft", "nsenter")
 	c := newPolicyLab(t)
 	c.service("db", policyOnWorker+policyMeshPort+"--network app --allow-from 10.9.0.0/24")
 	vip, want := c.vipsAt80("db")[0], flowCounts{}
@@ -208,15 +207,7 @@ func TestE2EFlowsOverTime(t *testing.T) {
 		`swarmnet_flow_connections_total{from="(sandbox)",to="db",verdict="accepted"} `)
 
 	inDB := "nsenter --net=/run/swarmnet/netns/sb-" + strings.TrimSpace(c.do("service ps -q --no-trunc db")) + " nft "
-	soon := func(script string) {
-		labtest.Eventually(t, script, func() error {
-			r, err := c.Run(t.Context(), "n2", "sh", "-c", script)
-			if err == nil && r.Code != 0 {
-				err = fmt.Errorf("%s%s", r.Stdout, r.Stderr)
-			}
-			return err
-		})
-	}
+	soon := func(text string) { c.awaitScript(script{node: "n2", text: text, shell: "sh -c"}) }
 	soon(inDB + "delete table inet swarmnet_flows")
 	soon(inDB + "list table inet swarmnet_flows")
 	visit("second")

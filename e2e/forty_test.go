@@ -52,9 +52,7 @@ func upMany(t *testing.T, count int) (cluster, []string) {
 }
 
 func TestE2EFortyNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	const count = 40
 	c, nodes := upMany(t, count)
 	logged := c.logsSince(nodes)

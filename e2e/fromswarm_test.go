@@ -135,7 +135,7 @@ func (m move) moveProxy() {
 	}
 	m.follow("nft -f", "n1", "n2")
 	m.until(lab.Outside, "swarmnet probe get http://192.0.2.2", "shop_web") // Swarm has no proxy there
-	m.until("n1", inOldProxy+"netstat -tn >open; ! grep '192.0.2.254.*ESTABLISHED' open")
+	m.until("n1", inOldProxy+"netstat -tn >open; absent '192.0.2.254.*ESTABLISHED' open")
 	m.follow("docker stack rm proxy", "n1")
 	for _, node := range []string{"n1", "n2"} {
 		m.until(node, "nft list set inet swarmnet_ingress published4", "tcp . 80,")
@@ -164,7 +164,8 @@ func TestContainersLongMovingFromSwarm(t *testing.T) {
 		m.follow("traefik.enable=false", "n1")
 		m.answeredBy(false, true)
 		m.follow("docker stack rm shop\n", "n1")
-		m.until("n1", "! docker ps | grep ' shop_web'; "+inOldDB+"wget -qO- http://shop_web/json", `"shop_web"`)
+		m.until("n1", "docker ps >all; absent ' shop_web' all; "+inOldDB+"wget -qO- http://shop_web/json",
+			`"shop_web"`)
 	})
 	f.during("db moves", func() {
 		m.follow("cp -a", "n1")

@@ -162,9 +162,7 @@ func exampleScript(dir, line string) string {
 // TestE2EHelpExamples runs every example of every help text, except those with images. Each must succeed.
 func TestE2EHelpExamples(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	var ofLab, ofMembers []string
 	var others []helpPage
 	for _, p := range helpPages(t) {

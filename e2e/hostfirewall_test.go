@@ -2,11 +2,11 @@ package e2e
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -39,18 +39,12 @@ const ownFiles = `for d in /etc /var/log; do t=$(mktemp -d /run/own.XXXXXX) && c
 // ports must answer and sandboxes must reach outside after the firewall starts and after it reloads. At the end, no
 // rules of swarmnet may be left in the firewall.
 func TestE2EHostFirewalls(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
 	sh := func(t *testing.T, node, line string) string {
 		t.Helper()
-		r, err := c.Run(t.Context(), node, "sh", "-c", line)
-		if err != nil || r.Code != 0 {
-			t.Fatalf("%s: %v: %+v", line, err, r)
-		}
-		return r.Stdout
+		return cluster{c.Lab, t}.mustScript(script{node: node, text: line, shell: "sh -c"})
 	}
 	sh(t, "n1", ownFiles)
 	sh(t, lab.Outside, "(swarmnet whoami --port 8081 >/dev/null 2>&1 &)")
@@ -78,9 +72,7 @@ func TestE2EHostFirewalls(t *testing.T) {
 	}
 	for _, f := range hostFirewalls {
 		t.Run(f.name, func(t *testing.T) {
-			if _, err := exec.LookPath(f.program); err != nil {
-				t.Skipf("needs %s: .ci/run installs it", f.program)
-			}
+			needs.Programs(t, f.program)
 			sh(t, "n1", f.start)
 			through(t, "when it started after the daemon")
 			sh(t, "n1", f.reload)

@@ -44,7 +44,7 @@ func (c cluster) startContainerd(nodes ...string) {
 
 func (c cluster) killContainerd(node string) {
 	c.t.Helper()
-	c.administer(node, "p=$(cat /run/containerd.pid); kill -9 $p; while [ -e /proc/$p ]; do sleep 0.01; done")
+	c.sh(node, "p=$(cat /run/containerd.pid); kill -9 $p; while [ -e /proc/$p ]; do sleep 0.01; done")
 }
 
 func (c cluster) awaitContainerd(nodes ...string) {
@@ -82,7 +82,7 @@ func (p page) fails(status int, line string, pieces ...string) {
 func (c cluster) awaitContainers(node string, n int) {
 	c.t.Helper()
 	labtest.Eventually(c.t, fmt.Sprint(n, " containers on ", node), func() error {
-		out := c.administer(node, `export CONTAINERD_NAMESPACE=swarmnet; ctr c ls -q | wc -l; ctr t ls -q | wc -l
+		out := c.sh(node, `export CONTAINERD_NAMESPACE=swarmnet; ctr c ls -q | wc -l; ctr t ls -q | wc -l
 			ctr leases rm --sync $(ctr leases create) >/dev/null # collects garbage, which a busy containerd puts off
 			(ctr snapshots ls || ctr snapshots --snapshotter native ls) 2>/dev/null | grep Active | wc -l`)
 		if got := strings.Join(strings.Fields(out), " "); got != fmt.Sprint(n, n, n) {
@@ -115,7 +115,7 @@ func TestContainersOnOneNode(t *testing.T) {
 	p.stopAndReset("n1")
 	p.awaitContainers("n1", 0)
 	data := filepath.Join(p.Dir(), "n1", "data")
-	if left := p.hostScript("ctr -n swarmnet images ls -q; ls " + data + "/volumes"); left != "kept" {
+	if left := p.sh("n1", "ctr -n swarmnet images ls -q; ls "+data+"/volumes"); left != "kept" {
 		t.Errorf("after a reset, only the volume should be left: %q", left)
 	}
 }
@@ -256,7 +256,7 @@ func (p page) imageArchives() {
 	p.fails(1, "image rm "+appImage, "is used by")
 	two := imageArchive(p.t, appImage, appOf(p.t, "two"))
 	// Without its index, the archive is like one of Docker 20.
-	p.hostScript(fmt.Sprintf("tar --delete index.json <%s | gzip -1 >%[1]s.gz; truncate -s 1M %[1]s", two))
+	p.sh("n1", fmt.Sprintf("tar --delete index.json <%s | gzip -1 >%[1]s.gz; truncate -s 1M %[1]s", two))
 	p.fails(1, "image load -i "+two, "archive", "unexpected EOF")
 	p.fails(1, "image load -i /bin/busybox", "not an archive")
 	p.types("n1", "image load -i "+two+".gz")

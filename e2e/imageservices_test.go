@@ -106,7 +106,7 @@ func TestContainersThroughFailures(t *testing.T) {
 	p.types("n1", "run --name ended "+inWhoami+" true")
 	p.printsSoon("up", "logs", "ends")
 	processes := func() []string {
-		return slices.Sorted(strings.SplitSeq(p.hostScript("ctr -n swarmnet tasks ls | tr -d ' '"), "\n"))
+		return slices.Sorted(strings.SplitSeq(p.sh("n1", "ctr -n swarmnet tasks ls | tr -d ' '"), "\n"))
 	}
 	before, tasks := processes(), ids(p.runningTasks("n1", "web"))
 
@@ -133,7 +133,7 @@ func TestContainersThroughFailures(t *testing.T) {
 	}
 
 	id := p.types("n1", "run -d "+inWhoami)
-	p.hostScript(`kill -9 $(sed 's/.*"shim_pid":\([0-9]*\).*/\1/' /run/swarmnet/tasks/` + id + "/state.json)")
+	p.sh("n1", `kill -9 $(sed 's/.*"shim_pid":\([0-9]*\).*/\1/' /run/swarmnet/tasks/`+id+"/state.json)")
 	labtest.Eventually(t, "a container to end with its shim", func() error {
 		if now := fmt.Sprint(processes()); !strings.Contains(now, "STOPPED") {
 			return fmt.Errorf("%s", now)

@@ -90,10 +90,10 @@ func (p page) volumeDevices(in string) {
 }
 
 func (p page) bindOptions(in string) {
-	p.hostScript("mkdir /run/b; mount -t tmpfs b /run/b; mount --make-shared /run/b; mkdir /run/b/later")
+	p.sh("n1", "mkdir /run/b; mount -t tmpfs b /run/b; mount --make-shared /run/b; mkdir /run/b/later")
 	p.types("n1", "run -d --name b -v /run/b:/slave:ro,z,rslave -v /run/b:/private:cached "+
 		"--mount type=bind,src=/run/b/made,dst=/made,bind-create-src"+in)
-	p.hostScript("mount -t tmpfs later /run/b/later; touch /run/b/later/seen /run/b/made/it")
+	p.sh("n1", "mount -t tmpfs later /run/b/later; touch /run/b/later/seen /run/b/made/it")
 	p.gives("exec b sh -c 'echo /*/later/s* /made/*' && swarmnet rm -f b", "/slave/later/seen /made/it b")
 }
 
@@ -105,7 +105,7 @@ func (p page) processSettings(in string) {
 	p.fails(126, "run --rm --group-add nosuch"+in, "nosuch")
 	p.fails(125, "run --shm-size 1m true", "--image")
 
-	p.hostScript("prlimit --pid $(cat /run/containerd.pid) --msgqueue=4321:")
+	p.sh("n1", "prlimit --pid $(cat /run/containerd.pid) --msgqueue=4321:")
 	p.sandboxPrints(in, "grep -c 4321 /proc/self/limits || true", "0")
 
 	p.types("n1", "run --name log --log-opt max-size=2m --log-opt max-file=3"+in+"busybox seq -w 150000 >/dev/null")
@@ -182,7 +182,7 @@ func TestContainersLeaveNothingOld(t *testing.T) {
 	p.startContainerd("n1", "n2")
 	dir := p.startRegistries()
 	for _, n := range []string{"n1", "n2"} {
-		p.administer(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", p.DockerConfig(n), tlsRegistry, dir))
+		p.sh(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", p.DockerConfig(n), tlsRegistry, dir))
 		p.logIn(n, registryPassword)
 	}
 	const image = tlsRegistry + "/app:1"
@@ -213,7 +213,7 @@ func TestContainersLeaveNothingOld(t *testing.T) {
 	p.bash("n2", "swarmnet image prune -af --filter until=2020-01-01; "+tags, "1 2 <none> <none>")
 	p.bash("n2", "swarmnet image prune -f | wc -l; "+tags, "2\n1 2 <none>")
 	p.bash("n2", "swarmnet image prune -af", "localhost/loaded:2")
-	p.hostScript("rm -r " + dir + "/store")
+	p.sh("n1", "rm -r "+dir+"/store")
 	p.types("n1", "node update --availability pause n1 && swarmnet service rollback app")
 	p.types("n2", "exec $(swarmnet ps -q) cat version", "two")
 

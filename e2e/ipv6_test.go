@@ -258,9 +258,7 @@ func TestE2EIPv6Underlay(t *testing.T) {
 
 // TestE2EDemoIPv6 runs the demo over IPv6.
 func TestE2EDemoIPv6(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	name := labtest.Name(t)
 	before := labtest.Snapshot(name)

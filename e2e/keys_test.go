@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 func TestE2ELimitedJoinTokens(t *testing.T) {
@@ -37,11 +39,9 @@ func TestE2ELimitedJoinTokens(t *testing.T) {
 
 // TestE2EGossipKeys removes n5. n2 runs the old version if there is one, n3 reaches no manager, and n4 is off.
 func TestE2EGossipKeys(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
-	needPrograms(t, "iptables")
+	needs.Programs(t, "iptables")
 	c := hosts(t, 5)
 	check := func(err error) {
 		t.Helper()
@@ -77,7 +77,7 @@ func TestE2EGossipKeys(t *testing.T) {
 		}
 		return all
 	}
-	c.administer("n3", "iptables -A OUTPUT -p tcp --dport 4747 -j DROP")
+	c.sh("n3", "iptables -A OUTPUT -p tcp --dport 4747 -j DROP")
 	check(c.Kill("n4"))
 	check(c.Stop("n5", false))
 	before := history()

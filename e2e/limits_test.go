@@ -47,7 +47,7 @@ func TestE2ELimits(t *testing.T) {
 	}
 	c.sandboxPrints("", "grep -q /swarmnet.*/$(hostname) /proc/self/cgroup; "+hog, "")
 	c.box("plain")
-	shim := c.hostScript("cat /proc/$(cut -d' ' -f4 /proc/$(pidof sleep)/stat)/task/*/cgroup")
+	shim := c.sh("n1", "cat /proc/$(cut -d' ' -f4 /proc/$(pidof sleep)/stat)/task/*/cgroup")
 	if strings.Contains(shim, filepath.Base(parent[0].Path)) {
 		t.Errorf("the shim is in the task's cgroup: %s", shim)
 	}
@@ -128,9 +128,9 @@ func TestE2ELimitsInDelegatedCgroup(t *testing.T) {
 			if err := c.Stop("n1", true); err != nil {
 				t.Fatal(err)
 			}
-			c.hostScript(enter(".control") + "swarmnet shim release")
+			c.sh("n1", enter(".control")+"swarmnet shim release")
 			if leaf != "" {
-				c.hostScript("grep -q 33554432 " + unit[0].Path + "/*/*/memory.max")
+				c.sh("n1", "grep -q 33554432 "+unit[0].Path+"/*/*/memory.max")
 			}
 			start()
 			c.printsSoon("up", "exec", "box", "echo", "up")

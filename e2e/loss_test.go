@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -47,7 +48,7 @@ func (l loss) String() string { return l.traffic + " " + l.way + " " + l.sizes }
 func (c cluster) lose(node string, l loss) (end func()) {
 	c.t.Helper()
 	c.succeeds(c.Narrow(node, lab.DefaultMTU)) // so that packets have their sizes on the wire
-	c.administer(node, fmt.Sprintf(`nft -f - <<END
+	c.sh(node, fmt.Sprintf(`nft -f - <<END
 table inet loss {
 	chain ports { meta l4proto { tcp, udp } th dport %[1]d drop; meta l4proto { tcp, udp } th sport %[1]d drop; }
 	chain sizes { type filter hook %[2]s eth0 meta length %[3]s jump ports; }
@@ -55,14 +56,14 @@ table inet loss {
 END`, lossPorts[l.traffic], lossHooks[l.way], lossSizes[l.sizes]))
 	return func() {
 		c.t.Helper()
-		c.administer(node, "nft delete table inet loss")
+		c.sh(node, "nft delete table inet loss")
 	}
 }
 
 // createEverywhere creates the global services plain at port 8090 and secret at port 8091, on networks of these names.
 func (c cluster) createEverywhere() {
 	c.t.Helper()
-	c.administer("n1", `swarmnet network create -d overlay --attachable plain
+	c.sh("n1", `swarmnet network create -d overlay --attachable plain
 		swarmnet network create -d overlay --attachable --opt encrypted secret
 		create="swarmnet service create --mode global --restart-delay 100ms"
 		$create --name plain --network plain -p 8090:80 -- swarmnet whoami
@@ -97,7 +98,7 @@ func (c cluster) awaitSpread(node string, port, tasks int) {
 
 func TestE2EDeadDataPath(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "nft", "curl")
+	needs.Programs(t, "nft", "curl")
 	c := clusterWithFlags(t, "--metrics-addr", "127.0.0.1:9747")
 	c.createEverywhere()
 	c.box("box", "--network", "plain")
@@ -123,7 +124,7 @@ func TestE2EDeadDataPath(t *testing.T) {
 	c.awaitOutput("n1", "swarmnet node ls 2>&1 | grep -c Warning", "^0$")
 
 	t.Log("one way between two nodes")
-	c.administer("n3", fmt.Sprintf("nft add table inet one '{ chain c { type filter hook input priority 0; "+
+	c.sh("n3", fmt.Sprintf("nft add table inet one '{ chain c { type filter hook input priority 0; "+
 		"ip saddr %s udp dport 51820 drop; }; }'", lab.Addr("n1")))
 	c.awaitSpread("n1", 8091, 2)
 	c.awaitSpread("n1", 8090, 3)
@@ -133,10 +134,8 @@ func TestE2EDeadDataPath(t *testing.T) {
 
 // TestE2EOneWayLoss takes each loss in turn. With -v it tells how long the other nodes failed requests.
 func TestE2EOneWayLoss(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	needPrograms(t, "nft", "curl")
+	slow(t, 60)
+	needs.Programs(t, "nft", "curl")
 	for _, l := range allLosses() {
 		t.Run(l.String(), func(t *testing.T) {
 			t.Parallel()
@@ -164,7 +163,7 @@ func TestE2EOneWayLoss(t *testing.T) {
 func TestE2EConnectionsToDeadTasksAreReset(t *testing.T) {
 	t.Parallel()
 	c := managerWithWorkers(t, 2)
-	c.administer("n1", `swarmnet network create -d overlay --attachable --ipv6 app
+	c.sh("n1", `swarmnet network create -d overlay --attachable --ipv6 app
 		swarmnet node update --availability pause n1; swarmnet node update --availability pause n2
 		create="swarmnet service create --network app --on-node-loss replace"
 		$create --name db -p 8080:80 -- swarmnet whoami

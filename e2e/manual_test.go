@@ -17,9 +17,7 @@ import (
 // Every command must succeed.
 func TestE2EManual(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	pages, err := manual.Pages("..")
 	if err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 )
 
@@ -20,13 +21,13 @@ func TestE2EHostsThatMasquerade(t *testing.T) {
 	t.Parallel()
 	for program, script := range masquerades {
 		t.Run(program, func(t *testing.T) {
-			needPrograms(t, program)
+			needs.Programs(t, program)
 			c := newPolicyLab(t)
 			flags := policyOnWorker + policyHostPort + policyMeshPort + "--network app"
 			c.service("db", flags+" --allow-from 127.0.0.1 --allow-from ::1")
 			c.do("run -d --name own --network app -p 8070:80 -p 8070:80/udp -- swarmnet whoami")
-			c.administer("n1", script)
-			c.administer("n2", script)
+			c.sh("n1", script)
+			c.sh("n2", script)
 			at := func(node string, port uint16) []string {
 				return []string{at6(lab.Addr(node), port), at6(lab.Addr6(node), port)}
 			}

@@ -31,9 +31,7 @@ const (
 // certificate has run out. Now and then all is mended. Then the cluster is still one, every member is back without a
 // command, and has what was acknowledged.
 func TestE2EMembers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	walkMembers(t, nil)
 }

@@ -121,7 +121,7 @@ func TestE2ECreateToAnswer(t *testing.T) {
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	rounds := 20
-	if testing.Short() {
+	if !alsoSlow(60) {
 		rounds = 3
 	}
 	for i := range rounds {
@@ -137,9 +137,7 @@ func TestE2ECreateToAnswer(t *testing.T) {
 }
 
 func TestE2EScaleTo100(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	var probes []sandbox

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,33 +13,6 @@ import (
 func managerWithWorkers(t *testing.T, workers int) cluster {
 	t.Helper()
 	return cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: workers}), t}
-}
-
-// bash runs a script on a node and returns its output. Each command must succeed, and the output must have every piece.
-func (c cluster) bash(node, script string, pieces ...string) string {
-	c.t.Helper()
-	r, err := c.Run(c.t.Context(), node, "bash", "-ec", script)
-	if err != nil || r.Code != 0 {
-		c.t.Errorf("%s: %s: status %d, %v\n%s%s", node, script, r.Code, err, r.Stdout, r.Stderr)
-	}
-	for _, p := range pieces {
-		if !strings.Contains(r.Stdout, p) {
-			c.t.Errorf("%s: %s does not say %q:\n%s", node, script, p, r.Stdout)
-		}
-	}
-	return strings.TrimSpace(r.Stdout)
-}
-
-// awaitOutput repeats a script until its output matches a regular expression.
-func (c cluster) awaitOutput(node, script, want string) {
-	c.t.Helper()
-	labtest.Eventually(c.t, script+" to print "+want, func() error {
-		r, err := c.Run(c.t.Context(), node, "bash", "-c", script)
-		if err == nil && !regexp.MustCompile(want).MatchString(strings.TrimSpace(r.Stdout)) {
-			err = fmt.Errorf("it prints %s%s", r.Stdout, r.Stderr)
-		}
-		return err
-	})
 }
 
 // logged starts a command line on n1. It returns a script that prints the output so far, and at last the exit status.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
@@ -22,7 +23,7 @@ const systemPython = "/usr/bin/python3"
 // encrypted network that has grown.
 func TestE2EMulticast(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, systemPython)
+	needs.Programs(t, systemPython, "nft")
 	if wireguard.Implementation() == "" {
 		t.Skip("neither WireGuard nor /dev/net/tun is available")
 	}
@@ -79,11 +80,9 @@ func TestE2EMulticast(t *testing.T) {
 
 // Two avahi daemons on different nodes resolve each other's names, by multicast DNS of both families.
 func TestE2EAvahiFindsItsPeer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	t.Parallel()
-	needPrograms(t, "avahi-daemon", systemPython)
+	needs.Programs(t, "avahi-daemon", systemPython)
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: avahi gives its directory to its own user")
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
@@ -17,7 +18,7 @@ import (
 func TestE2EBehindNAT(t *testing.T) {
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NAT: []string{"n1", "n2"}, NoCluster: true}), t}
-	c.onHost("n1", "ip rule add to 192.0.2.1 ipproto tcp blackhole")
+	c.sh("n1", "ip rule add to 192.0.2.1 ipproto tcp blackhole")
 	for _, n := range three {
 		c.startDaemon(n)
 	}
@@ -65,7 +66,7 @@ func TestE2EMistypedAddress(t *testing.T) {
 	}
 	c.printsSoon("192.0.2.1:4747", "cluster", "init", "--advertise-addr", "eth0:4747")
 	for _, n := range []string{"n1", "n2"} {
-		c.onHost(n, "ip route add default via 192.0.2.254")
+		c.sh(n, "ip route add default via 192.0.2.254")
 	}
 	token := c.must("n1", "cluster", "join-token", "-q", "worker")
 	c.must("n2", "cluster", "join", "--token", token, "--advertise-addr", "203.0.113.2", "192.0.2.1")
@@ -87,17 +88,15 @@ func TestE2EMistypedAddress(t *testing.T) {
 
 // TestE2EMainCasesOnOtherHosts runs the main cases behind NAT, and on hosts that masquerade all packets.
 func TestE2EMainCasesOnOtherHosts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	for _, words := range []string{"nat", "nat,encrypted", "iptables", "nft"} {
 		t.Run(words, func(t *testing.T) {
 			if words == "nat,encrypted" && wireguard.Implementation() == "" {
 				t.Skip("neither WireGuard nor /dev/net/tun is available")
 			}
-			if _, err := exec.LookPath(words); err != nil && !strings.HasPrefix(words, "nat") {
-				t.Skipf("needs %s: .ci/run installs it", words)
+			if !strings.HasPrefix(words, "nat") {
+				needs.Programs(t, words)
 			}
 			cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.v", "-test.run", mainCases)
 			cmd.Env = append(os.Environ(), "SWARMNET_BIN="+binary, labtest.HostsEnv+"="+words)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/netavark"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 // netavarkPlugin installs swarmnet-netavark in a directory of the test, and returns its path.
@@ -25,7 +26,7 @@ const netavarkRequest = `{"container_id":"1","container_name":"one",
 	"network_options":{"aliases":["pal"],"interface_name":"eth0","static_ips":["10.7.0.77"]}}`
 
 func TestE2EPluginForNetavark(t *testing.T) {
-	needPrograms(t, "ip")
+	needs.Programs(t, "ip")
 	t.Parallel()
 	c, plugin := upForEngines(t), netavarkPlugin(t)
 	call := func(args, input string) string { return fmt.Sprintf("echo '%s' | %s %s", input, plugin, args) }

@@ -14,13 +14,13 @@ const ownChanges = `ip route replace default via 10.9.0.7; ip addr add 10.9.0.20
 func TestE2EWorkloadsKeepTheirOwnNetwork(t *testing.T) {
 	t.Parallel()
 	c := managerWithWorkers(t, 0)
-	c.administer("n1", `swarmnet network create -d overlay --attachable --ipv6 --subnet 10.9.0.0/24 app
+	c.sh("n1", `swarmnet network create -d overlay --attachable --ipv6 --subnet 10.9.0.0/24 app
 		swarmnet network create -d overlay --attachable --subnet 10.8.0.0/24 another`)
 	c.box("admin", "--network", "app", "--cap-add", "NET_ADMIN")
 	c.box("helped", "--network", "app")
 	c.box("damaged", "--network", "app")
 	c.inside("admin", "sh", "-ec", ownChanges)
-	c.administer("n1", "swarmnet run --rm --network container:helped --cap-add NET_ADMIN -- sh -ec '"+ownChanges+"'")
+	c.sh("n1", "swarmnet run --rm --network container:helped --cap-add NET_ADMIN -- sh -ec '"+ownChanges+"'")
 	c.inside("damaged", "sh", "-ec", ownChanges)
 	const look = `ip -o route get 198.51.100.1; ip -o route get 198.51.100.1 from 10.9.0.200; ip -o addr show eth0
 		cat /sys/class/net/eth0/mtu`
@@ -44,7 +44,7 @@ func TestE2EWorkloadsKeepTheirOwnNetwork(t *testing.T) {
 	kept("with a second network")
 	c.bash("n1", "swarmnet exec admin -- sh -c 'ip route; ip rule | wc -l; ls /sys/class/net'",
 		"10.8.0.0/24 dev eth1", "\n3\n", "eth0\neth1\n")
-	c.administer("n1", "swarmnet stop -t 0 admin; swarmnet start admin")
+	c.sh("n1", "swarmnet stop -t 0 admin; swarmnet start admin")
 	c.bash("n1", "swarmnet exec admin -- ip route show default", "via 10.8.0.1 ")
 }
 
@@ -62,12 +62,12 @@ func TestE2EMembersGetThePolicyOfANewService(t *testing.T) {
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
 	const create = "swarmnet service create --name ext --mode external --network app -p 8080:80"
-	c.administer("n1", "swarmnet network create -d overlay --attachable app; "+create)
-	c.administer("n2", "swarmnet run -d --name member --network app -l swarmnet.service=ext -- swarmnet whoami")
+	c.sh("n1", "swarmnet network create -d overlay --attachable app; "+create)
+	c.sh("n2", "swarmnet run -d --name member --network app -l swarmnet.service=ext -- swarmnet whoami")
 	c.box("guest", "--network", "app")
 	const ask = "swarmnet exec guest -- swarmnet probe ask --timeout 1s http://member"
 	c.awaitOutput("n1", ask, `"task": ?"member"`)
-	c.administer("n1", "swarmnet service rm ext")
+	c.sh("n1", "swarmnet service rm ext")
 	// Only the new service may answer at the port, because that shows that the member has joined it.
 	c.awaitOutput(lab.Outside, "swarmnet probe ask --timeout 1s "+web("n1"), "refused")
 	c.awaitOutput("n1", create+" --allow-from 192.0.2.0/24 && echo made", "made")

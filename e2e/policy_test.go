@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -83,10 +84,7 @@ func (c policyLab) denied(from policyClient, to ...string) {
 // says checks the exit status of a command, and a piece of its output.
 func (c policyLab) says(node, line string, status int, piece string) {
 	c.t.Helper()
-	r, err := c.Run(c.t.Context(), node, strings.Fields("swarmnet "+line)...)
-	if err != nil || r.Code != status || !strings.Contains(r.Stdout+r.Stderr, piece) {
-		c.t.Errorf("%s: status %d, %v, want %d and %q:\n%s%s", line, r.Code, err, status, piece, r.Stdout, r.Stderr)
-	}
+	c.mustScript(script{node: node, text: "swarmnet " + line + " 2>&1", status: status, pieces: []string{piece}})
 }
 
 const (
@@ -133,10 +131,8 @@ func TestE2EPolicyOnEveryWay(t *testing.T) {
 // TestE2EPolicyOverTime follows a policy through new tasks, changes, damage and a restart of the daemon.
 func TestE2EPolicyOverTime(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	needPrograms(t, "nft", "nsenter")
+	long(t)
+	needs.Programs(t, "nft", "nsenter")
 	c := newPolicyLab(t)
 	db := c.service("db", policyOnWorker+policyMeshPort+"--network app --allow-from WEB "+
 		"--health-tcp 80 --health-interval 500ms")[0]
@@ -226,9 +222,7 @@ func TestE2EPolicyOverTime(t *testing.T) {
 // TestE2EPolicyAndOlderWorker shows that a worker which does not know policies has no task with one.
 func TestE2EPolicyAndOlderWorker(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
 		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")

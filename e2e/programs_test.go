@@ -19,9 +19,7 @@ import (
 // cluster. A language whose packages are missing is skipped, with the reason.
 func TestE2EPrograms(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	c := up(t)
 	dir := filepath.Join(c.Dir(), "programs")
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -76,9 +74,7 @@ func TestE2EPrograms(t *testing.T) {
 // also scale a service with fields that they do not know, and must change nothing else of it.
 func TestE2EOldPrograms(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	if os.Getenv("SWARMNET_OLD") == "" {
 		t.Skip("SWARMNET_OLD names no old version: make e2e-long builds it")
 	}

@@ -19,9 +19,7 @@ import (
 // fires and ends, and every panel of the Grafana dashboard has data.
 func TestE2EPrometheus(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	prometheus, promtool := interpreter(t, "prometheus", "--version"), interpreter(t, "promtool", "--version")
 	check := func(input string, args ...string) {
 		cmd := exec.Command(promtool, args...)

@@ -130,9 +130,7 @@ func (c cluster) lanOfTheSameAddresses(t *testing.T) {
 		t.Helper()
 		for on, a := range map[string]netip.Addr{"n1": node, lab.Outside: client} {
 			script := fmt.Sprintf("ip addr %s %s/24 dev $(ip -o -4 addr | awk '$4 ~ /^%s\\// {print $2}')", verb, a, lab.Addr(on))
-			if r, err := c.Run(t.Context(), on, "sh", "-c", script); err != nil || r.Code != 0 {
-				t.Fatalf("%s: %v %+v", on, err, r)
-			}
+			c.sh(on, script)
 		}
 	}
 	lan("add")

@@ -44,7 +44,7 @@ func (c cluster) startRegistries() string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.administer(lab.Outside, "cd "+dir+registriesStart)
+	c.sh(lab.Outside, "cd "+dir+registriesStart)
 	return dir
 }
 
@@ -52,7 +52,7 @@ func (c cluster) startRegistries() string {
 func (c cluster) pushApp(version string) {
 	c.t.Helper()
 	const name = plainRegistry + "/app:1"
-	c.hostScript(fmt.Sprintf("ctr images import --no-unpack %s; ctr images push --plain-http -u ann:%s %s\n"+
+	c.sh("n1", fmt.Sprintf("ctr images import --no-unpack %s; ctr images push --plain-http -u ann:%s %s\n"+
 		"ctr images rm --sync %[3]s", imageArchive(c.t, name, appOf(c.t, version)), registryPassword, name))
 }
 
@@ -60,7 +60,7 @@ func (c cluster) pushApp(version string) {
 func (c cluster) logIn(node, password string) string {
 	c.t.Helper()
 	secret := base64.StdEncoding.EncodeToString([]byte("ann:" + password))
-	c.administer(node, fmt.Sprintf(`echo '{"auths": {%q: {"auth": %q}, %q: {"auth": %[2]q}}}' >%[4]s/config.json`,
+	c.sh(node, fmt.Sprintf(`echo '{"auths": {%q: {"auth": %q}, %q: {"auth": %[2]q}}}' >%[4]s/config.json`,
 		tlsRegistry, secret, plainRegistry, c.DockerConfig(node)))
 	return secret
 }
@@ -77,7 +77,7 @@ func TestContainersFromARegistryWithAPassword(t *testing.T) {
 
 	p.fails(1, "image pull "+image, "not trusted", "certs.d/"+tlsRegistry)
 	for _, n := range []string{"n1", "n2"} {
-		p.administer(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", p.DockerConfig(n), tlsRegistry, dir))
+		p.sh(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", p.DockerConfig(n), tlsRegistry, dir))
 	}
 	p.fails(1, "image pull "+image, "denies access", "config.json")
 	p.logIn("n1", "wrong")
@@ -106,16 +106,16 @@ func TestContainersFromARegistryWithAPassword(t *testing.T) {
 	p.gives(version+" --pull always version", "two")
 	p.types("n1", "service update app --image "+image)
 	runs("two")
-	p.hostScript(fmt.Sprintf("! grep -r -e %s -e %s %s/n?/data", secret, registryPassword, p.Dir()))
+	p.sh("n1", fmt.Sprintf("absent -r -e %s -e %s %s/n?/data", secret, registryPassword, p.Dir()))
 
 	p.stopDaemon("n2")
 	p.startDaemon("n2", "--insecure-registry", plainRegistry)
 	p.types("n2", "image pull "+plainRegistry+"/app:1", "@sha256:")
 
 	p.pushApp("three")
-	p.hostScript("grep -rl StopSignal " + dir + "/store | xargs sed -i s/SIGUSR1/SIGUSR2/")
+	p.sh("n1", "grep -rl StopSignal "+dir+"/store | xargs sed -i s/SIGUSR1/SIGUSR2/")
 	p.fails(1, "image pull "+image, "damaged")
-	p.hostScript("rm -r " + dir + "/store")
+	p.sh("n1", "rm -r "+dir+"/store")
 	p.types("n1", "service rollback app")
 	runs("one")
 	if out := p.types("n1", "service create -d --replicas 0 --image "+image+" 2>&1"); !strings.Contains(out, "note: ") {

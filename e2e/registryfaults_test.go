@@ -25,7 +25,7 @@ func (c cluster) serveRegistry(nodes ...string) *registrytest.Registry {
 	c.t.Helper()
 	r := new(registrytest.Registry)
 	for _, node := range nodes {
-		name := strings.TrimSpace(c.administer(node, "readlink /proc/self/ns/net"))
+		name := strings.TrimSpace(c.sh(node, "readlink /proc/self/ns/net"))
 		paths, _ := filepath.Glob("/proc/[0-9]*/ns/net")
 		var l net.Listener
 		for _, path := range paths {

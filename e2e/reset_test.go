@@ -6,18 +6,9 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/daemon"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
-
-// onHost runs a shell script on a node and returns its output. Every command must succeed.
-func (c cluster) onHost(node, script string) string {
-	c.t.Helper()
-	r, err := c.Run(c.t.Context(), node, "sh", "-ec", script)
-	if err != nil || r.Code != 0 {
-		c.t.Fatalf("%s: %s: %+v, %v", node, script, r, err)
-	}
-	return strings.TrimSpace(r.Stdout)
-}
 
 // stopForReset kills a node's daemon and returns its data directory.
 func (c cluster) stopForReset(node string) string {
@@ -25,19 +16,19 @@ func (c cluster) stopForReset(node string) string {
 	if err := c.Stop(node, true); err != nil {
 		c.t.Fatal(err)
 	}
-	return c.onHost(node, "readlink /run/swarmnet/data-dir")
+	return c.sh(node, "readlink /run/swarmnet/data-dir")
 }
 
 func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
-	needPrograms(t, "ip", "nft")
+	needs.Programs(t, "ip", "nft")
 	t.Parallel()
 	c := hosts(t, 1)
 	const state = `ip -o link; ip rule; nft list ruleset; grep -c nsfs /proc/mounts || :; grep -lx sleep /proc/*/comm || :
 		cd /proc/sys/net; grep . ipv4/ip_forward ipv?/conf/*/forwarding ipv?/conf/*/accept_r*`
 	// The kernel overwrites the last two settings whenever ip_forward changes.
-	c.onHost("n1", `nft add table inet theirs; cd /proc/sys/net/ipv4
+	c.sh("n1", `nft add table inet theirs; cd /proc/sys/net/ipv4
 		echo 0 >ip_forward; echo 1 >conf/eth0/forwarding; echo 0 >conf/all/accept_redirects`)
-	before := c.onHost("n1", state)
+	before := c.sh("n1", state)
 	c.must("n1", "network", "create", "--ipv6", "six")
 	c.box("box", "--network", "six", "--publish", "8080:80")
 
@@ -48,16 +39,16 @@ func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
 	c.refused("n1", 2, []string{"acts on this host"}, "--host", "192.0.2.1:4747", "daemon", "reset")
 	c.refused("n1", 2, []string{"after the word reset"}, "daemon", "--data-dir", other, "reset")
 
-	c.onHost("n1", "touch "+data+"/manager.backup")
+	c.sh("n1", "touch "+data+"/manager.backup")
 	for _, workloads := range []int{1, 0} {
 		r := decode[daemon.ResetResult](t, c.must("n1", "daemon", "reset", "--data-dir", data, "--format", "json"))
 		if r.Workloads != workloads {
 			t.Errorf("%+v, want %d workloads", r, workloads)
 		}
-		if after := c.onHost("n1", state); after != before {
+		if after := c.sh("n1", state); after != before {
 			t.Errorf("the host was\n%s\nand is\n%s", before, after)
 		}
-		if left := c.onHost("n1", "ls -A "+data+"; find /run -path '*swarmnet*'"); left != "manager.backup" {
+		if left := c.sh("n1", "ls -A "+data+"; find /run -path '*swarmnet*'"); left != "manager.backup" {
 			t.Errorf("these files are left: %s", left)
 		}
 	}
@@ -66,12 +57,12 @@ func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
 func TestE2EResetKeepsForwardingForANewBridge(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
-	c.onHost("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
+	c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
 	c.box("box")
-	c.onHost("n1", "ip link add docker0 type bridge")
+	c.sh("n1", "ip link add docker0 type bridge")
 	c.stopForReset("n1")
 	out := c.must("n1", "daemon", "reset")
-	if !strings.Contains(out, "docker0 may need it") || c.onHost("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
+	if !strings.Contains(out, "docker0 may need it") || c.sh("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
 		t.Errorf("forwarding is not kept: %s", out)
 	}
 }
@@ -80,12 +71,12 @@ func TestE2EResetKeepsForwardingForANewBridge(t *testing.T) {
 func TestE2EResetKeepsForwardingForANewPod(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
-	c.onHost("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
+	c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
 	c.box("box")
-	c.onHost("n1", "ip link add pod0 type veth peer name pod1")
+	c.sh("n1", "ip link add pod0 type veth peer name pod1")
 	c.stopForReset("n1")
 	out := c.must("n1", "daemon", "reset")
-	if !strings.Contains(out, "ip_forward=1: pod") || c.onHost("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
+	if !strings.Contains(out, "ip_forward=1: pod") || c.sh("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
 		t.Errorf("forwarding is not kept: %s", out)
 	}
 }
@@ -112,5 +103,5 @@ func TestE2EResetProtectsTheQuorum(t *testing.T) {
 	})
 	data := c.stopForReset("n1")
 	c.refused("n1", 1, []string{"only manager", "--force"}, "daemon", "reset")
-	c.onHost("n1", "test -d "+data+"/manager; swarmnet daemon reset --force; test ! -e "+data)
+	c.sh("n1", "test -d "+data+"/manager; swarmnet daemon reset --force; test ! -e "+data)
 }

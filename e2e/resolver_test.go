@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -44,6 +45,7 @@ func (c cluster) resolvesIn(box, name, want string) {
 // A name server runs in a sandbox and is published, although the host has a stub resolver like systemd-resolved.
 func TestE2ENameServerInASandbox(t *testing.T) {
 	t.Parallel()
+	needs.Programs(t, "nft")
 	c := hosts(t, 1)
 	sh := func(line string) string { t.Helper(); return c.must("n1", strings.Fields(line)...) }
 	sh("run -d --name stub --network host -- swarmnet probe nameserver --listen 127.0.0.53:53 who.example=198.51.100.1")
@@ -53,9 +55,6 @@ func TestE2ENameServerInASandbox(t *testing.T) {
 	c.box("sidecar", "--network", "container:ns")
 	c.box("other", "--network", "one")
 	for _, change := range []string{"ps", "restart -t 0 ns", "restart -t 0 stub", "exec ns -- nft flush ruleset"} {
-		if _, err := exec.LookPath("nft"); err != nil && strings.Contains(change, "nft") {
-			continue
-		}
 		sh(change)
 		c.resolvesAt(lab.Outside, lab.Addr("n1").String(), "who.example", "198.51.100.2")
 		c.resolvesAt("n1", "127.0.0.1", "who.example", "198.51.100.2")
@@ -71,9 +70,7 @@ func TestE2ENameServerInASandbox(t *testing.T) {
 
 func TestE2EMusl(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("musl-gcc"); err != nil {
-		t.Skip("needs musl-gcc, of Debian's musl-tools")
-	}
+	needs.Programs(t, "musl-gcc")
 	lookup := filepath.Join(t.TempDir(), "lookup")
 	if out, err := exec.Command("musl-gcc", "-static", "-o", lookup, "testdata/lookup.c").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -95,9 +92,10 @@ func TestE2EMusl(t *testing.T) {
 
 // A sandbox resolves names whichever versions have created its namespace, started its process and serve it now.
 func TestE2EResolverAcrossVersions(t *testing.T) {
+	slow(t, 60)
 	old := os.Getenv("SWARMNET_OLD")
-	if testing.Short() || old == "" {
-		t.Skip("long: -short leaves it out, with the older version")
+	if old == "" {
+		t.Skip("SWARMNET_OLD names no program: make builds it from the history, which a shallow clone lacks")
 	}
 	t.Parallel()
 	c := hosts(t, 1)

@@ -138,9 +138,7 @@ func TestE2EWholeClusterOffAndOn(t *testing.T) {
 // must answer all the time. When the daemon starts again, it must catch up with the cluster before it removes
 // anything, so that clients do not notice the restart either.
 func TestE2EDaemonAwayForLong(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

@@ -84,7 +84,7 @@ func TestE2ETrialOfABackupDisturbsNobody(t *testing.T) {
 		t.Errorf("the cluster had\n%s\nand has\n%s", before, now)
 	}
 	for _, n := range []string{"n1", "n2"} {
-		c.bash(n, "! grep -F 192.0.2.3 "+c.Log(n))
+		c.bash(n, "absent -F 192.0.2.3 "+c.Log(n))
 	}
 }
 

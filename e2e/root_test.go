@@ -2,10 +2,10 @@ package e2e
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -29,9 +29,7 @@ func (c cluster) onNodes(do func(string) error, nodes ...string) {
 
 // TestE2ERootRotation replaces the root under load, and then while nodes and the leader are off.
 func TestE2ERootRotation(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	boot := func(n string) error { return c.Start(t.Context(), n) }
@@ -86,12 +84,8 @@ func TestE2ERootRotation(t *testing.T) {
 
 // TestE2EExternalRoot begins with an intermediate from openssl, and shows what a rotation makes invalid.
 func TestE2EExternalRoot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed")
-	}
+	slow(t, 60)
+	needs.Programs(t, "openssl")
 	t.Parallel()
 	c, dir, addr := hosts(t, 3), t.TempDir(), lab.Addr("n1").String()+":4747"
 	sh := func(script string, pieces ...string) string {

@@ -16,8 +16,8 @@ import (
 const planted = "sown-pearl-9"
 
 // keepsNoSecret searches a node's directories, its log, containerd's files and the arguments of its processes. public
-// must be found, which proves that the search works.
-func (c cluster) keepsNoSecret(node, public string) {
+// must be found, which proves that the search works. Neither planted nor the others may be found.
+func (c cluster) keepsNoSecret(node, public string, others ...string) {
 	c.t.Helper()
 	search := func(texts ...string) string {
 		patterns := filepath.Join(c.t.TempDir(), "patterns")
@@ -28,7 +28,8 @@ func (c cluster) keepsNoSecret(node, public string) {
 	if search(public) == "" {
 		c.t.Errorf("%s: %s is not found", node, public)
 	}
-	if found := search(planted, base64.StdEncoding.EncodeToString([]byte(planted))); found != "" {
+	secrets := append(others, planted, base64.StdEncoding.EncodeToString([]byte(planted)))
+	if found := search(secrets...); found != "" {
 		c.t.Errorf("%s has a secret in %v", node, strings.Fields(found))
 	}
 }
@@ -58,7 +59,7 @@ swarmnet service create --name web --label a=b --constraint node.hostname==n2 --
 		c.inTask("n2", "web", reads, fmt.Sprintf("%s-%s <%[1]s-%s> web b 17 read-only", planted, version, version))
 	}
 	has("one")
-	c.bash("n2", "! grep /secrets /proc/self/mountinfo") // only the task has the tmpfs
+	c.bash("n2", "absent /secrets /proc/self/mountinfo") // only the task has the tmpfs
 	c.crashDaemon("n2", "active worker autolock=false")
 	has("one")
 
@@ -90,7 +91,7 @@ swarmnet service create --name web --label a=b --constraint node.hostname==n2 --
 		"swarmnet service update -d web --constraint-rm node.hostname==n2")
 	c.inTask("n3", "web", reads, planted+"-two")
 	c.bash("n3", "swarmnet service rm web; swarmnet secret rm db; swarmnet config rm hello")
-	c.bash("n3", "! grep /secrets /proc/[0-9]*/mountinfo")
+	c.bash("n3", "cat /proc/[0-9]*/mountinfo | absent /secrets") // processes may exit meanwhile
 }
 
 // showsNoSecret collects all that each role can ask n1 for. It leaves a sealed backup in dir.
@@ -146,7 +147,7 @@ func TestContainersGetSecretsAndALogin(t *testing.T) {
 	dir := p.startRegistries()
 	p.pushApp("one")
 	for _, n := range []string{"n1", "n2"} {
-		p.administer(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", p.DockerConfig(n), tlsRegistry, dir))
+		p.sh(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", p.DockerConfig(n), tlsRegistry, dir))
 	}
 	p.awaitContainerd("n1", "n2")
 	login := p.logIn("n1", registryPassword)
@@ -176,5 +177,5 @@ tr "\0" "\n" </proc/1/environ | grep DB=; cat /proc/1/comm version`
 	p.types("n1", "service update --init app --image "+image)
 	p.inTask("n2", "app", `echo "<$DB>"; cat version /proc/$(pidof sleep)/environ | grep -ao -e two -e DB=sown`,
 		"<"+planted+"> two DB=sown")
-	p.bash("n2", fmt.Sprintf("! grep -rlas -D skip -e %s -e %s /run %s/n2", login, registryPassword, p.Dir()))
+	p.keepsNoSecret("n2", "/run/secrets/db", login, registryPassword)
 }

@@ -30,7 +30,11 @@ func TestE2ERandomCommands(t *testing.T) {
 		}
 		return nil
 	})
-	for seed := range uint64(max(2, sequences.Count(5))) {
+	seeds := 2
+	if alsoSlow(60) {
+		seeds = sequences.Count(5)
+	}
+	for seed := range uint64(seeds) {
 		m := walk{cluster: c, rand: rand.New(rand.NewPCG(seed, 25)), boxes: map[string]map[string]bool{}, up: map[string]bool{}, networks: map[string]bool{"bridge": true}}
 		for range 12 {
 			m.step()

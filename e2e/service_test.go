@@ -135,7 +135,7 @@ func TestE2ERemovedServiceIsGone(t *testing.T) {
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	inside := c.sandbox("n2", 9000)
 	rounds := 3
-	if testing.Short() {
+	if !alsoSlow(60) {
 		rounds = 1
 	}
 	for range rounds {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -16,9 +17,9 @@ import (
 // join refuse such a host with the flags that help, and the cluster gets no entry for it.
 func TestE2EBesideSwarm(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "ip")
+	needs.Programs(t, "ip")
 	c := hosts(t, 2)
-	c.administer("n2", `ip netns add swarm; ip link add vxlan0 netns swarm type vxlan id 4096 dstport 4789
+	c.sh("n2", `ip netns add swarm; ip link add vxlan0 netns swarm type vxlan id 4096 dstport 4789
 		ip -n swarm link set vxlan0 up
 		swarmnet whoami --port 7946 >/dev/null 2>&1 &`)
 	c.diagnoses("n2", 0, "vxlan-port note .*Docker Swarm", "gossip note port 7946 is taken")
@@ -38,7 +39,7 @@ func TestE2EBesideSwarm(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.must("n2", "cluster", "init", "--data-path-port", "4790")
-	c.administer("n1", "ip link add other up type vxlan id 1 dstport 4790") // another VNI is no obstacle
+	c.sh("n1", "ip link add other up type vxlan id 1 dstport 4790") // another VNI is no obstacle
 	c.must("n1", join("n2")...)
 	c.diagnoses("n1", 0, "node ok n2 .* answers on 4790/udp .*7947/tcp .*7947/udp")
 }
@@ -56,12 +57,12 @@ func TestE2EProxyInEnvironment(t *testing.T) {
 // The client is behind a second uplink, and only a rule for that uplink's address leads to it.
 func TestE2ETwoUplinks(t *testing.T) {
 	t.Parallel()
-	needPrograms(t, "ip")
+	needs.Programs(t, "ip")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
 	c.must("n1", "network", "create", "-d", "overlay", "--ipv6", "app")
 	c.must("n1", "service", "create", "--name", "web", "--network", "app", "-p", "8080:80", "--", "swarmnet", "whoami")
 	c.box("box")
-	c.administer("n1", `ip netns add isp; ip link add wan up type veth peer name lan netns isp
+	c.sh("n1", `ip netns add isp; ip link add wan up type veth peer name lan netns isp
 		ip addr add 198.51.100.1/24 dev wan; ip addr add 2001:db8:1::1/64 dev wan nodad
 		ip -n isp link set lan up
 		ip -n isp addr add 203.0.113.9/32 dev lan; ip -n isp addr add 2001:db8:2::9/128 dev lan nodad
@@ -76,23 +77,23 @@ func TestE2ETwoUplinks(t *testing.T) {
 		client + ask + "http://198.51.100.1:8080", client + ask + "'http://[2001:db8:1::1]:8080'",
 		ask + "http://198.51.100.1:8080", "swarmnet exec box --" + ask + "http://198.51.100.1:8080",
 	} {
-		labtest.Eventually(t, line, func() error { return answeredBy(c.administer("n1", line), 1) })
+		labtest.Eventually(t, line, func() error { return answeredBy(c.sh("n1", line), 1) })
 	}
 	c.answers(web("n1"))
 	c.agree("n1")
 	copies := func(want int) error {
-		if rules := c.administer("n1", "ip rule; ip -6 rule"); strings.Count(rules, "fwmark") != want {
+		if rules := c.sh("n1", "ip rule; ip -6 rule"); strings.Count(rules, "fwmark") != want {
 			return fmt.Errorf("want %d copies in\n%s", want, rules)
 		}
 		return nil
 	}
-	c.administer("n1", "ip rule del pref 90 from 198.51.100.1")
+	c.sh("n1", "ip rule del pref 90 from 198.51.100.1")
 	labtest.Eventually(t, "the copies to follow the rules", func() error { return copies(2) })
 	c.stopAndReset("n1")
 	if err := copies(0); err != nil {
 		t.Error(err)
 	}
-	if got := c.administer("n1", "cat /proc/sys/net/ipv4/conf/wan/src_valid_mark"); got != "0\n" {
+	if got := c.sh("n1", "cat /proc/sys/net/ipv4/conf/wan/src_valid_mark"); got != "0" {
 		t.Errorf("after a reset, src_valid_mark is %s", got)
 	}
 }
@@ -112,13 +113,13 @@ func TestE2ENeighbourLimits(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
 	const dir = "/proc/sys/net/ipv4/neigh"
-	c.administer("n1", "mount -t tmpfs none "+dir+"; cd "+dir+`; mkdir default
+	c.sh("n1", "mount -t tmpfs none "+dir+"; cd "+dir+`; mkdir default
 		echo 512 >default/gc_thresh2; echo 1024 >default/gc_thresh3`)
 	c.diagnoses("n1", 0, "neighbours ok .* 1024 ARP entries; the daemon raises")
 	c.box("box")
 	c.diagnoses("n1", 0, "neighbours ok .* 65536 ARP entries")
 	c.stopAndReset("n1")
-	got := strings.Fields(c.administer("n1", "grep -h . "+dir+"/default/*"))
+	got := strings.Fields(c.sh("n1", "grep -h . "+dir+"/default/*"))
 	if !slices.Equal(got, []string{"512", "1024"}) {
 		t.Errorf("after a reset, the limits are %q", got)
 	}

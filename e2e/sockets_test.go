@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 const (
@@ -16,19 +18,19 @@ const (
 )
 
 func TestE2ESocketsOutliveTheDaemon(t *testing.T) {
-	needPrograms(t, "pgrep")
+	needs.Programs(t, "pgrep")
 	t.Parallel()
 	c := hosts(t, 1, "--audit-log", "/run/audit.log")
-	inodes := c.onHost("n1", socketFiles)
+	inodes := c.sh("n1", socketFiles)
 	// The client makes a network whenever it is told to, and answers with its exit status.
-	c.onHost("n1", `mkdir /run/talk; cd /run/talk; mkfifo ask answer; swarmnet run -d --name client `+bindSocket+` \
+	c.sh("n1", `mkdir /run/talk; cd /run/talk; mkfifo ask answer; swarmnet run -d --name client `+bindSocket+` \
 		--mount type=bind,src=/run/talk,dst=/run/talk -- sh -c 'cd /run/talk; while read name <ask; do
 			said=$(swarmnet --host unix:///run/swarmnet.sock network create $name 2>&1)
 			echo "$? $said" >answer
 		done'`)
 	ask := func(name, want string) {
 		t.Helper()
-		if got := c.onHost("n1", "cd /run/talk; echo "+name+" >ask; cat answer"); !strings.HasPrefix(got, want) {
+		if got := c.sh("n1", "cd /run/talk; echo "+name+" >ask; cat answer"); !strings.HasPrefix(got, want) {
 			t.Fatalf("%s: the client says %q, want %q", name, got, want)
 		}
 	}
@@ -37,8 +39,8 @@ func TestE2ESocketsOutliveTheDaemon(t *testing.T) {
 	c.bash("n1", "! swarmnet daemon --data-dir "+t.TempDir()+" 2>&1", "a daemon already answers")
 
 	for name, kill := range map[string]bool{"stopped": false, "killed": true} {
-		keeper := c.onHost("n1", keepers)
-		c.onHost("n1", "kill -9 "+keeper)
+		keeper := c.sh("n1", keepers)
+		c.sh("n1", "kill -9 "+keeper)
 		c.awaitOutput("n1", "{ "+keepers+"; } | grep -vx "+keeper, `^\d+$`)
 		c.succeeds(c.Stop("n1", kill))
 		c.awaitOutput("n1", "ls /run/swarmnet | grep -c '\\.sock$'", "^0$")
@@ -46,7 +48,7 @@ func TestE2ESocketsOutliveTheDaemon(t *testing.T) {
 		ask(name, "1 Error: cannot reach the daemon")
 		c.startDaemon("n1")
 		ask(name, "0 ")
-		if now := c.onHost("n1", socketFiles); now != inodes {
+		if now := c.sh("n1", socketFiles); now != inodes {
 			t.Errorf("the inodes were %q, and are %q", inodes, now)
 		}
 		c.awaitOutput("n1", keepers, `^\d+$`)
@@ -68,36 +70,34 @@ func TestE2ESocketsOutliveTheDaemon(t *testing.T) {
 
 // The run directory is too long for the address of a socket, and on another file system than --socket.
 func TestE2ESocketsInALongRunDirectory(t *testing.T) {
-	needPrograms(t, "pgrep")
+	needs.Programs(t, "pgrep")
 	t.Parallel()
 	c := hosts(t, 1)
 	c.stopForReset("n1")
 	c.must("n1", "daemon", "reset")
-	c.onHost("n1", "mkdir /run/other; mount -t tmpfs other /run/other")
+	c.sh("n1", "mkdir /run/other; mount -t tmpfs other /run/other")
 	dir := "/run/other/" + strings.Repeat("long", 30)
 	flags := []string{"--run-dir", dir, "--socket", "/run/swarmnet/swarmnet.sock"}
 	c.startDaemon("n1", flags...)
 	inodes := "stat -c %i " + dir + "/docker.sock"
 	c.must("n1", "ps")
-	before := c.onHost("n1", inodes)
+	before := c.sh("n1", inodes)
 	c.succeeds(c.Stop("n1", true))
 	c.startDaemon("n1", flags...)
 	c.must("n1", "ps")
-	if now := c.onHost("n1", inodes); now != before {
+	if now := c.sh("n1", inodes); now != before {
 		t.Errorf("the inodes were %q, and are %q", before, now)
 	}
 }
 
 // The release stores a service that binds the host's socket, and knows no keeper.
 func TestE2ESocketsAndTheRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	release := os.Getenv("SWARMNET_RELEASE")
 	if release == "" {
 		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
 	}
-	needPrograms(t, "pgrep")
+	needs.Programs(t, "pgrep")
 	t.Parallel()
 	c := hosts(t, 1)
 	c.must("n1", "ps")
@@ -105,7 +105,7 @@ func TestE2ESocketsAndTheRelease(t *testing.T) {
 	c.succeeds(c.StartVersion(t.Context(), "n1", release))
 	c.awaitOutput("n1", keepers+"; ls /run/swarmnet | grep -e keeper -e docker", "^$")
 	c.must("n1", "cluster", "init")
-	c.onHost("n1", "touch /run/docker.sock; "+release+" service create "+bindsDockerSocket)
+	c.sh("n1", "touch /run/docker.sock; "+release+" service create "+bindsDockerSocket)
 	c.refused("n1", 1, []string{"feature level"},
 		"service", "update", "--label-add", "swarmnet.docker-socket=read-only", "tool")
 	c.stopDaemon("n1")
@@ -128,7 +128,7 @@ func (c cluster) toolHas(path string) {
 }
 
 func TestE2ETasksGetOurSocketForDockers(t *testing.T) {
-	needPrograms(t, "pgrep")
+	needs.Programs(t, "pgrep")
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 0)}.with(t)
 	const label = "swarmnet service update tool --label-add swarmnet.docker-socket="
@@ -153,11 +153,11 @@ func TestE2ETasksGetOurSocketForDockers(t *testing.T) {
 
 // Another engine's container is known by its network namespace.
 func TestE2EAuditNamesAdoptedContainers(t *testing.T) {
-	needPrograms(t, "ip", "unshare", "nsenter")
+	needs.Programs(t, "ip", "unshare", "nsenter")
 	t.Parallel()
 	c := engineLab{cluster: managerWithWorkers(t, 0)}
-	c.onHost("n1", "swarmnet network create -d overlay --attachable app; ip netns add guest; "+
+	c.sh("n1", "swarmnet network create -d overlay --attachable app; ip netns add guest; "+
 		c.callPlugin("ADD", "guest", "eth0", "app", ""))
-	c.onHost("n1", "nsenter --net=/run/netns/guest unshare --pid --fork swarmnet network create -d overlay own")
+	c.sh("n1", "nsenter --net=/run/netns/guest unshare --pid --fork swarmnet network create -d overlay own")
 	c.awaitOutput("n1", "swarmnet events --since 1h --until 0s", `network create own .* sandbox=guest`)
 }

@@ -41,25 +41,24 @@ func (s stacks) file(name, text string) {
 }
 
 // run runs a script, and returns all its output. That must have the pieces in their order, and none that begins with !.
-func (s stacks) run(status int, script string, pieces ...string) string {
+func (s stacks) run(status int, text string, pieces ...string) string {
 	s.t.Helper()
-	r, err := s.Run(s.t.Context(), "n1", "bash", "-ec", "exec 2>&1; cd "+s.home+"\n"+script)
-	if err != nil || r.Code != status {
-		s.t.Fatalf("%s: status %d, want %d, %v\n%s", script, r.Code, status, err, r.Stdout)
-	}
-	rest := r.Stdout
+	out := s.mustScript(script{
+		node: "n1", text: "exec 2>&1; cd " + s.home + "\n" + text, shell: "bash -ec", status: status,
+	})
+	rest := out
 	for _, p := range pieces {
 		var ok bool
 		if unwanted, not := strings.CutPrefix(p, "!"); not {
-			ok = !strings.Contains(r.Stdout, unwanted)
+			ok = !strings.Contains(out, unwanted)
 		} else {
 			_, rest, ok = strings.Cut(rest, p)
 		}
 		if !ok {
-			s.t.Fatalf("%s: the output is not %q:\n%s", script, p, r.Stdout)
+			s.t.Fatalf("%s: the output is not %q:\n%s", text, p, out)
 		}
 	}
-	return r.Stdout
+	return out
 }
 
 // keeps checks that a script changes no object.
@@ -77,9 +76,7 @@ func (s stacks) keeps(status int, script string, pieces ...string) {
 
 // TestE2EStacks needs no containerd, because it only looks at what is stored.
 func TestE2EStacks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 0)}
 	t.Run("life", func(t *testing.T) { s.with(t).life() })

@@ -3,11 +3,9 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/lab/labimage"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // deployExample is the command for the examples. Their images are loaded, because a lab reaches no registry.
@@ -27,12 +25,7 @@ func (s stacks) example(name string, services ...string) {
 // soon repeats a script until its output has a text.
 func (s stacks) soon(script, want string) {
 	s.t.Helper()
-	labtest.Eventually(s.t, script+" to say "+want, func() error {
-		if out := s.run(0, "{ "+script+"; } || true"); !strings.Contains(out, want) {
-			return fmt.Errorf("it says %s", out)
-		}
-		return nil
-	})
+	s.scriptSays("n1", "cd "+s.home+"\n"+script, want)
 }
 
 // startsNoTask checks that a script leaves a stack's tasks as they are.
@@ -137,7 +130,7 @@ func (s stacks) registry() {
 	dir := s.startRegistries()
 	s.pushApp("one")
 	for _, n := range []string{"n1", "n2"} {
-		s.administer(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", s.DockerConfig(n), tlsRegistry, dir))
+		s.sh(n, fmt.Sprintf("install -D -t %s/certs.d/%s %s/ca.crt", s.DockerConfig(n), tlsRegistry, dir))
 	}
 	s.file("config.json", fmt.Sprintf(`{"auths": {%q: {"username": "ann", "password": %q}}}`,
 		tlsRegistry, registryPassword))

@@ -64,9 +64,7 @@ func (c cluster) servedBy(node string, six bool, tasks int) {
 
 // A full /28 gets further subnets of both families and loses one again, while clients inside and outside go on asking.
 func TestE2ENetworkGrows(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	t.Parallel()
 	c := upShortRests(t, 1)
 	do := func(line string, pieces ...string) { c.bash("n1", "swarmnet "+line+" 2>&1", pieces...) }
@@ -119,9 +117,7 @@ const checkedWhoami = "--health-tcp 80 --health-start-period 1h -- swarmnet whoa
 
 // A node that finds the ingress network full takes part in the mesh when that has another subnet.
 func TestE2EIngressGrows(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	t.Parallel()
 	c := upShortRests(t, 0)
 	do := func(line string, pieces ...string) { c.bash("n1", "swarmnet "+line+" 2>&1", pieces...) }
@@ -147,8 +143,8 @@ func TestE2EIngressGrows(t *testing.T) {
 	tally(t, outside.replies())
 
 	// Tasks of the first subnet have a route to this client's address, so they must not see it.
-	c.administer("n1", "ip route add 10.0.0.200 dev eth0")
-	c.administer(lab.Outside, fmt.Sprintf("ip address add 10.0.0.200 dev eth0; ip route add %s dev eth0 src 10.0.0.200",
+	c.sh("n1", "ip route add 10.0.0.200 dev eth0")
+	c.sh(lab.Outside, fmt.Sprintf("ip address add 10.0.0.200 dev eth0; ip route add %s dev eth0 src 10.0.0.200",
 		lab.Addr("n1")))
 	tally(t, c.ask(20, web("n1")))
 }

@@ -45,9 +45,7 @@ func cappedHost(t *testing.T, limits swarmnet.Limits) (cluster, cgroup.Group) {
 
 // TestE2ETenfold is described in README.md.
 func TestE2ETenfold(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	c, group := cappedHost(t, swarmnet.Limits{MemoryBytes: 256 << 20})
 	c.must("n1", "cluster", "init")
 	c.bash("n1", numberedFlags("swarmnet network create -d overlay --attachable net%d\n", 20))

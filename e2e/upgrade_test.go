@@ -116,9 +116,7 @@ func (r *rolling) waitLevel(want int) {
 // nodes. It uses features of the release's level, and each version takes over tasks that the other has started. At last
 // the cluster gets this version for good.
 func TestE2EUpgradeFromRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	const releaseLevel = 3
 	release := os.Getenv("SWARMNET_RELEASE")
 	if release == "" {
@@ -179,9 +177,7 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 // all nodes. One manager holds the feature level meanwhile. Then the cluster rises, and a manager of the older version
 // does no harm.
 func TestE2EUpgrade(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	slow(t, 60)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
 		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")

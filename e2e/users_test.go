@@ -29,6 +29,7 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("all tests run as an ordinary user already")
 	}
+	full := alsoSlow(60)
 	for _, who := range []struct {
 		name    string
 		uid     uint32
@@ -42,8 +43,8 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 	} {
 		t.Run(who.name, func(t *testing.T) {
 			t.Parallel()
-			if who.long && testing.Short() {
-				t.Skip("long: -short leaves it out")
+			if who.long && !full {
+				t.Skip("long: make e2e-slow runs it")
 			}
 			dir, err := os.MkdirTemp("/tmp", "swarmnet-user-")
 			if err != nil {
@@ -56,7 +57,7 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 			noError(t, errors.Join(copyProgram(self, tests), copyProgram(binary, program),
 				os.Chown(dir, int(who.uid), int(who.uid))))
 			argv := []string{tests, "-test.v", "-test.run", mainCases}
-			if testing.Short() {
+			if !full {
 				argv = append(argv, "-test.short")
 			}
 			if who.without != "" {

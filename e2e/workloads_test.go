@@ -14,16 +14,6 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// hostScript runs a script on n1, which must succeed, and returns its output.
-func (c cluster) hostScript(script string) string {
-	c.t.Helper()
-	r, err := c.Run(c.t.Context(), "n1", "sh", "-ec", script)
-	if err != nil || r.Code != 0 {
-		c.t.Fatalf("%s: %+v, %v", script, r, err)
-	}
-	return strings.TrimSpace(r.Stdout)
-}
-
 func runArgs(flags, script string) []string {
 	return append(strings.Fields("run --rm "+flags+" -- sh -ec"), script)
 }
@@ -56,7 +46,7 @@ func preparedHost(t *testing.T, script string) (c cluster, start func()) {
 	}
 	c = cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}
 	wrapper := filepath.Join(c.Dir(), "wrapper")
-	c.hostScript(fmt.Sprintf("cat >%s <<'END'\n#!/bin/sh -e\n%s\nexec %s \"$@\"\nEND\nchmod +x %[1]s",
+	c.sh("n1", fmt.Sprintf("cat >%s <<'END'\n#!/bin/sh -e\n%s\nexec %s \"$@\"\nEND\nchmod +x %[1]s",
 		wrapper, script, binary))
 	start = func() {
 		if err := c.StartVersion(t.Context(), "n1", wrapper); err != nil {
@@ -78,14 +68,14 @@ func TestE2EWorkloadsInheritNothing(t *testing.T) {
 	c.sandboxPrints("-u nobody", "echo err >/dev/stderr; echo out >/dev/stdout", "out")
 	c.sandboxPrints("-u nobody -t", "test -c $(tty); echo out >/dev/stdout", "out")
 
-	c.hostScript("install -m 755 " + binary + " /run/program")
+	c.sh("n1", "install -m 755 "+binary+" /run/program")
 	c.must("n1", "run", "-d", "--name", "web", "-u", "nobody", "-p", "8080:80", "--", "/run/program", "whoami")
 	c.answers(web("n1"))
 	c.inside("web", "sh", "-c", "echo out >/dev/stdout")
 	c.sandboxPrints("--network host", "cat /proc/sys/net/ipv4/ip_unprivileged_port_start", "1024")
 
 	const sysctls = "cat /proc/sys/net/core/somaxconn /proc/sys/kernel/msgmax"
-	before := c.hostScript(sysctls)
+	before := c.sh("n1", sysctls)
 	c.sandboxPrints("--sysctl net.core.somaxconn=77 --sysctl kernel.msgmax=999", sysctls, "77 999")
 	for flags, says := range map[string]string{
 		"--sysctl net.core.nosuch=1":                    "does not exist",
@@ -95,7 +85,7 @@ func TestE2EWorkloadsInheritNothing(t *testing.T) {
 	} {
 		c.refused("n1", 125, []string{says}, runArgs(flags, "true")...)
 	}
-	if after := c.hostScript(sysctls); after != before {
+	if after := c.sh("n1", sysctls); after != before {
 		t.Errorf("the host's settings were %q and are %q", before, after)
 	}
 }
@@ -104,7 +94,7 @@ func TestE2EWorkloadPrivileges(t *testing.T) {
 	t.Parallel()
 	const show = `sed -nE 's/^(CapEff|CapBnd|NoNewPrivs):\s*0*(.)/\2/p' /proc/self/status`
 	c, _ := preparedHost(t, "")
-	all := strings.Join(strings.Fields(c.hostScript(show)), " ")
+	all := strings.Join(strings.Fields(c.sh("n1", show)), " ")
 	c.sandboxPrints("", show, all)
 	c.sandboxPrints("--cap-drop ALL --security-opt no-new-privileges", show, "0 0 1")
 
@@ -132,7 +122,7 @@ func TestE2EWorkloadFiles(t *testing.T) {
 	c.sandboxPrints("--mount type=bind,src="+socket+",dst="+socket,
 		"swarmnet inspect --format {{.State}} other", "running")
 
-	c.hostScript("mkdir /run/db; touch /run/db/host")
+	c.sh("n1", "mkdir /run/db; touch /run/db/host")
 	c.sandboxPrints("--tmpfs /run/db", "touch /run/db/own; ls /run/db", "own")
 	c.sandboxPrints("--tmpfs /run/a/b:mode=750,size=64k --tmpfs /run",
 		"ls /run; stat -c %a /run/a/b; head -c 70000 /dev/zero >/run/a/b/f || echo full", "a 750 full")
@@ -140,7 +130,7 @@ func TestE2EWorkloadFiles(t *testing.T) {
 		"touch /run/x/own || ls /run/x", "host")
 	c.refused("n1", 125, []string{"/run/db/no", "does not exist"}, runArgs("--tmpfs /run/db/no", "true")...)
 	c.refused("n1", 125, []string{"source /run/no"}, runArgs("--mount type=bind,src=/run/no,dst=/run/db", "true")...)
-	if got := c.hostScript("ls /run/db"); got != "host" {
+	if got := c.sh("n1", "ls /run/db"); got != "host" {
 		t.Errorf("the host has %q", got)
 	}
 }
@@ -164,7 +154,7 @@ func TestE2EWorkloadHasItsOwnDev(t *testing.T) {
 	}
 	c.sandboxPrints("", `cd /dev; stat -c '%a %u:%g' labzero; head -qc 2 labzero sub/zero | wc -c
 		rm null; rm sub/zero || touch shm/shared`, "640 7:8 4")
-	c.hostScript("test -c /dev/null; test -c /dev/sub/zero; test -f /dev/shm/shared")
+	c.sh("n1", "test -c /dev/null; test -c /dev/sub/zero; test -f /dev/shm/shared")
 }
 
 // The host's nsswitch.conf never reaches DNS, as with nss-resolve, its resolv.conf leads into /run, and it has nscd.
@@ -179,7 +169,7 @@ func TestE2EGlibcAsksOurResolver(t *testing.T) {
 	c.sandboxPrints("--network app --tmpfs /run", "getent hosts db", "10.77.0.9 db")
 
 	c.box("client", "--network", "app")
-	c.hostScript("cd /run/etc; for f in ../stub resolv.conf nsswitch.conf; do cp $f new; mv new $f; done")
+	c.sh("n1", "cd /run/etc; for f in ../stub resolv.conf nsswitch.conf; do cp $f new; mv new $f; done")
 	c.printsSoon("10.77.0.9", "exec", "client", "getent", "hosts", "db")
 }
 
@@ -196,17 +186,17 @@ func TestE2ESandboxHealth(t *testing.T) {
 		c.sandboxPrints("--network app", "getent hosts box", "10.77.0.9 box")
 	}
 	is("starting")
-	c.hostScript("touch /run/well")
+	c.sh("n1", "touch /run/well")
 	is("healthy")
 	if err := c.Stop("n1", true); err != nil {
 		t.Fatal(err)
 	}
-	c.hostScript("rm /run/well")
+	c.sh("n1", "rm /run/well")
 	if err := c.Start(t.Context(), "n1"); err != nil {
 		t.Fatal(err)
 	}
 	is("unhealthy")
-	c.hostScript("touch /run/well")
+	c.sh("n1", "touch /run/well")
 	is("healthy")
 	c.printsSoon("80/tcp", "port", "box")
 }
@@ -215,7 +205,7 @@ func TestE2EServiceSettingsOfDocker(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
 	c.must("n1", "cluster", "init")
-	c.hostScript("printf 'A=file\nB=file\n' >/run/env")
+	c.sh("n1", "printf 'A=file\nB=file\n' >/run/env")
 	id := c.must("n1", "service", "create", "-d", "--env-file", "/run/env", "-e", "B=flag", "--ulimit", "nofile=99",
 		"--reserve-memory", "8m", "--reserve-cpu", "0.1", "--placement-pref", "spread=node.labels.zone",
 		"--health-cmd", "true", "--", "sh", "-c", "echo $A $B $(ulimit -n); exec sleep 1000")

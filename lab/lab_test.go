@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/internal/userns"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
@@ -341,9 +342,7 @@ func TestLabHoldsNoFileOfItsCaller(t *testing.T) {
 // setting.
 func TestLabWithoutUserNamespaces(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("setpriv"); err != nil {
-		t.Skip("there is no setpriv here")
-	}
+	needs.Programs(t, "setpriv")
 	cmd := exec.Command("sh", "-c", `echo 0 > /proc/sys/user/max_user_namespaces && exec setpriv --bounding-set -all --inh-caps -all "$@"`, "sh",
 		binary, "lab", "up", "--name", labtest.Name(t), "--managers", "1", "--no-cluster")
 	cmd.SysProcAttr = &syscall.SysProcAttr{}

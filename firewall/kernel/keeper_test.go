@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 // sh runs a command line in the host's namespace and returns its output.
@@ -32,9 +33,7 @@ func TestKernelKeeper(t *testing.T) {
 	for _, tool := range []string{"iptables-nft", "ip6tables-nft", "iptables-legacy", "ip6tables-legacy"} {
 		t.Run(tool, func(t *testing.T) {
 			host := kerneltest.NewNamespace(t)
-			if _, err := exec.LookPath(tool); err != nil {
-				t.Skip("needs Debian's package iptables")
-			}
+			needs.Programs(t, tool)
 			var lacks error
 			host.Do(func() error { lacks = exec.Command(tool, "-S").Run(); return nil })
 			if lacks != nil {
@@ -98,9 +97,7 @@ func TestKernelKeeper(t *testing.T) {
 // rule exists.
 func TestKernelAdminsTable(t *testing.T) {
 	kerneltest.Require(t, kerneltest.Namespaces, kerneltest.NFTables)
-	if _, err := exec.LookPath("nft"); err != nil {
-		t.Skip("needs Debian's package nftables")
-	}
+	needs.Programs(t, "nft")
 	host := kerneltest.NewNamespace(t)
 	k := New(Config{HostNS: host.Path, Link: "swarmnet0", Underlay: func() string { return "eth0" }})
 	if err := k.Ensure(context.Background()); err != nil {
@@ -123,9 +120,7 @@ func TestKernelAdminsTable(t *testing.T) {
 // Rules with sets are read element by element. A port in none of them is closed.
 func TestKernelRulesWithSets(t *testing.T) {
 	kerneltest.Require(t, kerneltest.Namespaces, kerneltest.NFTables)
-	if _, err := exec.LookPath("nft"); err != nil {
-		t.Skip("needs Debian's package nftables")
-	}
+	needs.Programs(t, "nft")
 	host := kerneltest.NewNamespace(t)
 	sh(t, host, `nft -f - <<'END'
 table inet own {

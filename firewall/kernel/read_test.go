@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 // A rule that guards loopback addresses, as kubelet's KUBE-FIREWALL does, drops no packet of another host.
@@ -33,6 +34,7 @@ func TestKernelLoopbackRulesAreNotBlamed(t *testing.T) {
 		{"nft", nft + "ip saddr 64.0.0.0/2 drop", true},
 	} {
 		t.Run(c.tool, func(t *testing.T) {
+			needs.Programs(t, c.tool)
 			host := kerneltest.NewNamespace(t)
 			list := exec.Command(c.tool, "-S")
 			if c.tool == "nft" {

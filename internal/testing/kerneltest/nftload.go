@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 // Saved loads the output of `nft list ruleset` back into a namespace, like a host that has saved its firewall. The
@@ -19,9 +21,7 @@ import (
 func (n *NS) Saved(t testing.TB) {
 	t.Helper()
 	t.Setenv("LC_ALL", "C") // also panics in a parallel test
-	if _, err := exec.LookPath("nft"); err != nil {
-		t.Skip("needs nft(8), of Debian's package nftables")
-	}
+	needs.Programs(t, "nft")
 	nft := func(args ...string) string {
 		t.Helper()
 		var out []byte

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 
 // slow is the duration in seconds from which a test that passed is named.
@@ -28,10 +30,15 @@ type report struct {
 	output                  map[test][]string // of the tests and packages that have not ended
 	passed, failed, skipped int
 	unlisted                []string
+	extra                   map[test]bool // skipped for a missing program; nil if no other target will run them
 }
 
-func run(in io.Reader, out io.Writer, strict bool) error {
+// run writes the report to out. If extra is not nil, it gets the tests that lack a program.
+func run(in io.Reader, out, extra io.Writer, strict bool) error {
 	r := report{out: out, output: map[test][]string{}}
+	if extra != nil {
+		r.extra = map[test]bool{}
+	}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 64<<20)
 	for lines.Scan() {
@@ -44,6 +51,14 @@ func run(in io.Reader, out io.Writer, strict bool) error {
 	}
 	for _, skip := range r.unlisted {
 		fmt.Fprintln(out, "skipped:", skip)
+	}
+	for t := range r.extra {
+		if _, err := fmt.Fprintln(extra, t.pkg, t.name); err != nil {
+			return err
+		}
+	}
+	if len(r.extra) > 0 {
+		fmt.Fprintf(out, "tests that need more programs, left to make test-extra: %d\n", len(r.extra))
 	}
 	fmt.Fprintf(out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 	switch {
@@ -95,7 +110,7 @@ func (r *report) testEnded(e event, output string) {
 		}
 		fmt.Fprint(r.out, output, lastWords(output))
 	case "skip":
-		r.skip(e.Test, output)
+		r.skip(e.Package, e.Test, output)
 	}
 }
 
@@ -140,14 +155,17 @@ func (r *report) text(line string) {
 		case "FAIL:":
 			r.failed++
 		case "SKIP:":
-			r.skip(words[2], "")
+			r.skip("", words[2], "")
 		}
 	}
 }
 
-func (r *report) skip(name, output string) {
+func (r *report) skip(pkg, name, output string) {
 	r.skipped++
-	if !listed(name, output) {
+	if r.extra != nil && strings.Contains(output, needs.Message) {
+		top, _, _ := strings.Cut(name, "/")
+		r.extra[test{pkg, top}] = true
+	} else if !listed(name, output) {
 		message, _, _ := strings.Cut(output, "--- SKIP")
 		r.unlisted = append(r.unlisted, name+" "+strings.TrimSpace(message))
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ func TestFails(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Error("t
 func TestBuried(t *testing.T)   { t.Error("the cause"); print(strings.Repeat("a log\n", 40)) }
 func TestLong(t *testing.T)     { t.Skip("long: -short leaves it out") }
 func TestUnlisted(t *testing.T) { t.Skip("no frobnicator") }
+func TestLacks(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Skip("needs the program nft") }) }
 func TestPanics(t *testing.T)   { go panic("the trace"); select {} }
 func TestVanishes(t *testing.T) { syscall.Kill(syscall.Getpid(), syscall.SIGKILL); select {} }
 `
@@ -33,9 +35,9 @@ func TestReport(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, c := range []struct {
-		run           string
-		plain, strict bool
-		want, err     string
+		run                  string
+		plain, strict, extra bool
+		want, err            string
 	}{
 		{run: "Passes|Long", strict: true, want: "1 passed, 0 failed, 1 skipped"},
 		{run: "Passes|Fails", want: "the cause", err: "failed"},
@@ -46,6 +48,8 @@ func TestReport(t *testing.T) {
 		{run: "Unlisted", strict: true, want: "TestUnlisted", err: "skips.go"},
 		{run: "Unlisted", plain: true, strict: true, want: "skipped: TestUnlisted", err: "skips.go"},
 		{run: "Fails", plain: true, want: "the cause", err: "failed"},
+		{run: "Lacks", strict: true, extra: true, want: "sample TestLacks\n"},
+		{run: "Lacks", strict: true, want: "nft", err: "skips.go"},
 		{run: "Nothing", err: "no test ran"},
 	} {
 		cmd := exec.Command("go", "tool", "test2json", "-p", "sample", program, "-test.v=test2json", "-test.run", c.run)
@@ -54,7 +58,11 @@ func TestReport(t *testing.T) {
 		}
 		in, _ := cmd.CombinedOutput() // some of the tests fail
 		var out strings.Builder
-		err := run(strings.NewReader(string(in)), &out, c.strict)
+		var extra io.Writer
+		if c.extra {
+			extra = &out
+		}
+		err := run(strings.NewReader(string(in)), &out, extra, c.strict)
 		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%+v: error %v", c, err)
 		}
