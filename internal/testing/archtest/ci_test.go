@@ -1,0 +1,47 @@
+package archtest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestFullRunContinuesWhereItStopped(t *testing.T) {
+	const script = `set -euo pipefail; . ../../../.ci/steps.sh; begin "$1"; fails=$2 dies=$3
+		work() { echo "<$1>"; [[ $1 != "$dies" ]] || kill -9 $$; [[ $1 != "$fails" ]]; }
+		for name in a b c; do step work $name; done; end`
+	record := filepath.Join(t.TempDir(), "record")
+	for _, run := range []struct {
+		fails, dies, runs string
+		passed            int // rows of the table
+	}{
+		{dies: "b", runs: "<a><b>"},
+		{fails: "b", runs: "<b><c>", passed: 2},
+		{runs: "<b>", passed: 3},
+		{runs: "<a><b><c>", passed: 3},
+	} {
+		out, err := exec.Command("bash", "-c", script, "bash", record, run.fails, run.dies).CombinedOutput()
+		ran := strings.Join(regexp.MustCompile(`<.>`).FindAllString(string(out), -1), "")
+		rows := regexp.MustCompile(`(?m)^passed +\S+ +\d+ s  work`).FindAll(out, -1)
+		if ran != run.runs || len(rows) != run.passed || (err == nil) != (run.passed == 3) {
+			t.Fatalf("%+v: %v\n%s", run, err, out)
+		}
+	}
+}
+
+func TestUndeclaredProgramsAreHidden(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Symlink("/bin/sh", filepath.Join(dir, "nft")); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for program, found := range map[string]bool{"sh": true, "nft": false} {
+		out, err := exec.Command("../../../.ci/declared", program, "-c", ":").CombinedOutput()
+		if (err == nil) != found {
+			t.Errorf("%s: %v: %s", program, err, out)
+		}
+	}
+}
