@@ -12,7 +12,7 @@ import (
 func (a *app) containerCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "container", Short: "Manage the sandboxes of this node", Hidden: true})
 	aliases := map[string][]string{"ps": {"ls", "list"}, "rm": {"remove"}}
-	for _, sub := range append(a.sandboxCmds(), a.inspectAnyCmd("sandbox")) {
+	for _, sub := range append(a.sandboxCmds().all(), a.inspectAnyCmd("sandbox")) {
 		sub.Aliases = aliases[sub.Name()]
 		cmd.AddCommand(sub)
 	}

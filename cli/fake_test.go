@@ -125,7 +125,7 @@ func (s session) run(args []string, stdin string) string {
 	s.t.Helper()
 	var out, errs bytes.Buffer
 	a := &app{stdin: strings.NewReader(stdin), stdout: &out, stderr: &errs, now: func() time.Time { return noon }, atOnce: 1}
-	root := a.root()
+	root := a.root(args...)
 	root.SetArgs(append([]string{"--host", s.host}, args...))
 	root.SetOut(&out)
 	root.SetErr(&errs)

@@ -19,7 +19,7 @@ import (
 // lookUp parses a command line, without the program's name, like Run, but does not run it. If whole is set, it also
 // checks the arguments.
 func lookUp(args []string, whole bool) error {
-	root := (&app{}).root()
+	root := (&app{}).root(args...)
 	root.InitDefaultCompletionCmd()
 	cmd, rest, err := root.Traverse(args)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
 	"slices"
@@ -36,7 +37,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, atOnce: atOnce}
-	root := a.root()
+	root := a.root(args...)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
@@ -52,7 +53,9 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // Commands returns the tree of all commands, for manual pages and completion scripts. Use Run to run one.
 func Commands() *cobra.Command { return (&app{}).root() }
 
-func (a *app) root() *cobra.Command {
+// root returns the tree of commands. If a command line begins with one of them, the tree may have only that one,
+// because building them all takes a large part of a short command's time.
+func (a *app) root(line ...string) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "swarmnet",
 		Short:         "A network control plane for clusters of hosts",
@@ -70,20 +73,45 @@ func (a *app) root() *cobra.Command {
 	}
 	root.PersistentFlags().StringVarP(&a.host, "host", "H", defaultHost, "daemon to connect to: unix:///PATH, or HOST:PORT of managers, separated by commas (SWARMNET_HOST)")
 	root.PersistentFlags().StringVar(&a.certPath, "cert-path", os.Getenv("SWARMNET_CERT_PATH"), "directory with the admin certificate for --host HOST:PORT (SWARMNET_CERT_PATH)")
-	root.AddCommand(a.sandboxCmds()...)
-	root.AddCommand(a.imageShortcuts()...)
-	root.AddCommand(a.inspectAnyCmd(""), a.clusterInfoCmd(), a.containerCmd(), a.systemCmd(), a.imageCmd(), a.volumeCmd())
-	root.AddCommand(a.clusterCmd(), a.nodeCmd(), a.networkCmd(), a.serviceCmd(), a.eventsCmd(), a.versionCmd(), a.doctorCmd(), a.diffCmd(), a.traceCmd(),
-		a.daemonCmd(), a.dashboardCmd(), a.whoamiCmd(), a.probeCmd(), a.labCmd())
-	root.AddCommand(a.stackCmd(), a.secretCmd(), a.configCmd(), a.addressCmd(), a.flowsCmd(), a.captureCmd())
+	commands := a.sandboxCmds()
+	maps.Copy(commands, builders{
+		"address": a.addressCmd, "capture": a.captureCmd, "cluster": a.clusterCmd, "config": a.configCmd,
+		"container": a.containerCmd, "daemon": a.daemonCmd, "dashboard": a.dashboardCmd, "diff": a.diffCmd,
+		"doctor": a.doctorCmd, "events": a.eventsCmd, "flows": a.flowsCmd, "image": a.imageCmd,
+		"info": a.clusterInfoCmd, "lab": a.labCmd, "network": a.networkCmd, "node": a.nodeCmd, "probe": a.probeCmd,
+		"secret": a.secretCmd, "service": a.serviceCmd, "stack": a.stackCmd, "system": a.systemCmd,
+		"trace": a.traceCmd, "version": a.versionCmd, "volume": a.volumeCmd, "whoami": a.whoamiCmd,
+		"inspect": func() *cobra.Command { return a.inspectAnyCmd("") },
+	})
+	if len(line) > 2 && (line[0] == "--host" || line[0] == "-H") {
+		line = line[2:]
+	}
+	if len(line) > 0 && commands[line[0]] != nil {
+		root.AddCommand(commands[line[0]]())
+	} else {
+		root.AddCommand(append(commands.all(), a.imageShortcuts()...)...)
+	}
 	a.finish(root)
 	return root
 }
 
-func (a *app) sandboxCmds() []*cobra.Command {
-	return []*cobra.Command{a.runCmd(), a.psCmd(), a.execCmd(), a.logsCmd(), a.portCmd(), a.stopCmd(), a.startCmd(),
-		a.restartCmd(), a.killCmd(), a.attachCmd(), a.topCmd(), a.statsCmd(), a.renameCmd(), a.rmCmd(),
-		a.pruneCmd(), a.waitCmd()}
+// builders has the functions that build commands, by the commands' names.
+type builders map[string]func() *cobra.Command
+
+func (b builders) all() (commands []*cobra.Command) {
+	for _, name := range slices.Sorted(maps.Keys(b)) {
+		commands = append(commands, b[name]())
+	}
+	return commands
+}
+
+func (a *app) sandboxCmds() builders {
+	return builders{
+		"attach": a.attachCmd, "exec": a.execCmd, "kill": a.killCmd, "logs": a.logsCmd, "port": a.portCmd,
+		"prune": a.pruneCmd, "ps": a.psCmd, "rename": a.renameCmd, "restart": a.restartCmd, "rm": a.rmCmd,
+		"run": a.runCmd, "start": a.startCmd, "stats": a.statsCmd, "stop": a.stopCmd, "top": a.topCmd,
+		"wait": a.waitCmd,
+	}
 }
 
 // group configures a command that only has subcommands. Without arguments it prints its help. An unknown subcommand

@@ -3,6 +3,7 @@ package specflags
 import (
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -164,8 +165,11 @@ func setByFlags(t *testing.T, command Command) map[string]bool {
 		}
 		return func(more []string, program ...string) {
 			after, err := apply(slices.Concat(line, more), program...)
+			if err != nil || reflect.DeepEqual(before, after) {
+				return
+			}
 			for _, l := range leaves {
-				set[l.path] = set[l.path] || err == nil && l.differs(before, after)
+				set[l.path] = set[l.path] || l.differs(before, after)
 			}
 		}
 	}
