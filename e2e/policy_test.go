@@ -84,7 +84,10 @@ func (c policyLab) denied(from policyClient, to ...string) {
 // says checks the exit status of a command, and a piece of its output.
 func (c policyLab) says(node, line string, status int, piece string) {
 	c.t.Helper()
-	c.mustScript(script{node: node, text: "swarmnet " + line + " 2>&1", status: status, pieces: []string{piece}})
+	r, err := c.runScript(script{node: node, text: "swarmnet " + line, status: status})
+	if err != nil || !strings.Contains(r.Stdout+r.Stderr, piece) {
+		c.t.Errorf("%s: %v, want %q:\n%s%s", line, err, piece, r.Stdout, r.Stderr)
+	}
 }
 
 const (

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/manual"
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -128,6 +129,7 @@ func (c cluster) runExample(host, script string) {
 // If neither does, it skips the test.
 func interpreter(t *testing.T, name string, probe ...string) string {
 	t.Helper()
+	needs.Programs(t, name)
 	var why string
 	for _, program := range []string{name, "/usr/bin/" + name} {
 		cmd := exec.Command(program, probe...)
