@@ -19,7 +19,8 @@ type lab struct {
 	tmp  string
 
 	mu    sync.Mutex
-	sound map[Test]func() verdict // results of the tests without a bug
+	sound map[Test]func() verdict           // results of the tests without a bug
+	built map[string]func() (string, error) // results of building those tests, by package
 }
 
 type verdict struct {
@@ -38,7 +39,9 @@ func newLab(ctx context.Context) (*lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &lab{root: root, tmp: tmp, sound: map[Test]func() verdict{}}, nil
+	return &lab{
+		root: root, tmp: tmp, sound: map[Test]func() verdict{}, built: map[string]func() (string, error){},
+	}, nil
 }
 
 func (l *lab) close() { os.RemoveAll(l.tmp) }
@@ -46,7 +49,7 @@ func (l *lab) close() { os.RemoveAll(l.tmp) }
 const (
 	runs        = 5 // at most, because some bugs are races that do not show each time
 	testTimeout = 2 * time.Minute
-	allTimeout  = 6 * time.Minute // includes the build
+	allTimeout  = 10 * time.Minute // of a build or a test
 )
 
 // try plants a bug and runs its test.
@@ -58,13 +61,18 @@ func (l *lab) try(ctx context.Context, b Bug) verdict {
 	if v := l.check(ctx, b.Test); !v.caught {
 		return v
 	}
-	var out string
+	program := filepath.Join(l.tmp, b.Name, "planted.test")
+	defer os.Remove(program)
+	out, err := l.build(ctx, b.Test.Pkg, program, "-overlay="+overlay)
+	if err != nil {
+		return verdict{"BROKEN", false, "it does not compile:\n" + out}
+	}
 	for run := 0; run < runs && err == nil; run++ {
-		out, err = l.test(ctx, b.Test, "-overlay="+overlay, "-count=1", "-failfast")
+		out, err = l.test(ctx, b.Test, program)
 	}
 	switch {
-	case strings.Contains(out, "[build failed]") || strings.Contains(out, "[setup failed]"):
-		return verdict{"BROKEN", false, "it does not compile:\n" + out}
+	case strings.Contains(out, "[setup failed]"):
+		return verdict{"BROKEN", false, out}
 	case err == nil:
 		return verdict{"NOT CAUGHT", false, out}
 	case strings.Contains(out, "panic: test timed out"):
@@ -76,10 +84,17 @@ func (l *lab) try(ctx context.Context, b Bug) verdict {
 // check runs a test without any bug, once. If it fails, it proves nothing about bugs.
 func (l *lab) check(ctx context.Context, t Test) verdict {
 	l.mu.Lock()
-	f := l.sound[t]
+	program := filepath.Join(l.tmp, t.Pkg+".test")
+	if l.built[t.Pkg] == nil {
+		l.built[t.Pkg] = sync.OnceValues(func() (string, error) { return l.build(ctx, t.Pkg, program) })
+	}
+	f, build := l.sound[t], l.built[t.Pkg]
 	if f == nil {
 		f = sync.OnceValue(func() verdict {
-			out, err := l.test(ctx, t)
+			out, err := build()
+			if err == nil {
+				out, err = l.test(ctx, t, program)
+			}
 			if err != nil {
 				return verdict{"UNSOUND", false, "the test fails without the bug:\n" + out}
 			}
@@ -94,12 +109,22 @@ func (l *lab) check(ctx context.Context, t Test) verdict {
 	return f()
 }
 
-func (l *lab) test(ctx context.Context, t Test, flags ...string) (string, error) {
+// build writes the test program of a package.
+func (l *lab) build(ctx context.Context, pkg, program string, flags ...string) (string, error) {
+	return l.run(ctx, pkg, "go", append([]string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program}, flags...)...)
+}
+
+func (l *lab) test(ctx context.Context, t Test, program string) (string, error) {
+	return l.run(ctx, t.Pkg, program, "-test.failfast", "-test.timeout="+testTimeout.String(), "-test.run="+t.Run)
+}
+
+// run runs a program in the directory of a package.
+func (l *lab) run(ctx context.Context, pkg, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, allTimeout)
 	defer cancel()
-	args := append([]string{"test", "-vet=off", "-ldflags=-w", "-timeout=" + testTimeout.String()}, flags...)
-	cmd := exec.CommandContext(ctx, "go", append(args, "-run="+t.Run, "./"+t.Pkg)...)
-	cmd.Dir = l.root
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = filepath.Join(l.root, pkg)
+	cmd.WaitDelay = time.Second // a failed test may leave children that hold its output
 	// Random tests must not save failures that a bug has caused, and must find the same ones each time. The wait is
 	// short, because many tests wait in vain.
 	cmd.Env = append(os.Environ(), "RAPID_NOFAILFILE=true", "RAPID_SEED=1", "RAPID_SHRINKTIME=1s", "SWARMNET_TEST_WAIT=15s")
