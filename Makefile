@@ -9,7 +9,8 @@ export CGO_ENABLED := 0
 # Nothing here reads debugging data, and writing it takes a part of each compilation.
 COMPILE   := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out $(COMPILE) -buildvcs=%,$(shell $(GO) env GOFLAGS)) $(COMPILE)
-TEST      := $(GO) test -vet=off -ldflags=-w
+# The compiler and the linker are faster if they collect garbage less often.
+TEST      := $(GO) test -vet=off -ldflags=-s -toolexec 'env GOGC=400'
 # The race detector needs a C compiler; a machine with nothing but Go runs the same tests without it.
 RACE      := $(shell command -v gcc >/dev/null 2>&1 && echo -race)
 RACETEST  := CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(TEST) $(RACE)
@@ -31,12 +32,12 @@ LEVEL3    := $(call program,$(THIRD))
 RELEASE   := $(call program,$(LATEST))
 # Packages with tests of the kernel's side, and those that need no kernel (whole clusters have their own target).
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
-UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$')
+UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e /planted)
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: test-large test-oracles race-program release-program verify apidiff proto fmt clean
-.PHONY: help test-extra test-fresh e2e-sample
+.PHONY: test-packages help test-extra test-fresh e2e-sample
 all: build
 
 help: ## list the targets
@@ -45,7 +46,7 @@ help: ## list the targets
 include deploy/release.mk
 
 build: ## build bin/swarmnet
-	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/swarmnet ./cmd/swarmnet
+	GOGC=400 $(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/swarmnet ./cmd/swarmnet
 	ln -sf swarmnet $(BIN)/swarmnet-cni
 	ln -sf swarmnet $(BIN)/swarmnet-netavark
 
@@ -58,13 +59,16 @@ EXTRA := .cache/extra-tests
 test: $(BIN)/nsexec ## the quick tests, with only the programs that the README names
 	@mkdir -p .cache && : >$(EXTRA)
 	@if why=$$($(BIN)/nsexec unshare --pid --uts --fork --mount-proc true 2>&1); then \
-	  .ci/install iproute2 procps; $(QUICK) test-unit test-kernel e2e; \
+	  .ci/install iproute2 procps; $(QUICK) -k -j2 --output-sync e2e test-packages; \
 	else \
 	  $(QUICK) test-unit; \
 	  echo "LEFT OUT: the tests of kernel code and of whole clusters, because namespaces are unavailable here ($$why)."; \
 	  echo "They need root or user namespaces; a container needs --privileged."; \
 	fi
 QUICK = GO=$(GO) .ci/declared make --no-print-directory GO=go LIST=$(EXTRA)
+# Clusters mostly wait, so the packages are compiled and tested beside them.
+test-packages:
+	@nice make -k -j1 test-unit test-kernel
 
 test-extra: build $(CNI)/stamp $(BIN)/nsexec ## the quick tests that make test skipped for a missing program
 	@test -s $(EXTRA) || { echo "run make test first: it lists the tests that need more programs"; exit 1; }
@@ -75,7 +79,7 @@ test-fresh: ## make demo and make test in a minimal Debian
 	.ci/fresh
 
 # Most of these tests wait, so more of them run at a time than there are processors.
-MANY := -p 4 -parallel 8
+MANY := -p $(shell echo $$(($$(nproc) + 1))) -parallel 8
 test-unit: ## the quick tests that need no namespaces
 	$(TEST) $(MANY) $(SHORT) -skip '^TestKernel' $(UNIT) $(REPORT)
 
@@ -88,7 +92,7 @@ E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEV
   SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 40m -p 1
 e2e: build $(CNI)/stamp ## the quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
-	$(E2E) $(SHORT) ./lab/... ./e2e/... $(REPORT)
+	$(E2E) $(SHORT) ./lab ./e2e/... $(REPORT)
 
 # The slow rest, for which .ci/run has no time.
 test-full test-long: ## all slow tests; continues an unfinished run, unless RESTART=1
@@ -113,7 +117,7 @@ test-oracles: ## compare the Compose reader with Docker's
 
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./manager/dispatcher
-RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES) ./internal/testing/planted),$(UNIT))
+RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES)),$(UNIT))
 # test-race takes the packages of the daemon that start goroutines. e2e-race has the command line.
 CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir={.cache,cli,testing,tools,e2e,bench} \
   '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
@@ -256,7 +260,7 @@ verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	$(GO) test ./internal/testing/archtest
+	$(GO) test ./internal/testing/archtest ./internal/testing/planted
 	cd proto && PATH=$(TOOLS):$$PATH buf lint
 	cd proto && for release in baseline*.binpb; do $(TOOLS)/buf breaking --against $$release; done
 	rm -rf .cache/proto && mkdir -p .cache/proto && cd proto && PATH=$(TOOLS):$$PATH buf generate -o $(CURDIR)/.cache/proto

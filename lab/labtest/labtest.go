@@ -70,6 +70,9 @@ func sideBySide() {
 		return
 	}
 	most := 3 * runtime.NumCPU()
+	if testing.Short() { // make test runs the tests of packages at the same time
+		most = 2 * runtime.NumCPU()
+	}
 	if slow() > 1 {
 		most = 1
 	}
