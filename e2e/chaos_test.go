@@ -27,7 +27,7 @@ const chaosFor = 100 * time.Second
 // must agree with its desired state, every name, virtual address and published port must answer on every node, and
 // nothing may be left of removed objects. chaosdata_test.go has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
-	slow(t, 60)
+	slow(t, 120)
 	needs.Programs(t, "nft", "curl")
 	seed, duration := chaosOptions(t, chaosFor)
 	c := newChaos(up(t), seed)

@@ -18,10 +18,10 @@ const whoamiImage = "localhost/whoami:1"
 // one of the programs. Under `make e2e-containers` as root, the test fails instead.
 func needContainers(t *testing.T, programs ...string) {
 	t.Helper()
-	if !strings.HasPrefix(t.Name(), "TestContainers") {
-		t.Fatal("no target runs this test with containers: name it TestContainers…")
-	}
 	if testing.Short() {
+		if !strings.HasPrefix(t.Name(), "TestContainers") {
+			t.Fatal("no target runs this test with containers: name it TestContainers…")
+		}
 		t.Skip("long: make e2e-containers runs it")
 	}
 	err := lab.CanRunContainerd()

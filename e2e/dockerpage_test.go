@@ -16,7 +16,7 @@ type page struct{ cluster }
 // piece.
 func (p page) types(node, line string, pieces ...string) string {
 	p.t.Helper()
-	return p.sh(node, "swarmnet "+line, pieces...)
+	return strings.TrimSpace(p.mustScript(script{node: node, text: "swarmnet " + line, shell: "sh -c", pieces: pieces}))
 }
 
 // TestE2EDockerPage runs the commands of Docker's pages on networking on one lab of two nodes.

@@ -130,7 +130,7 @@ func injectAndMend(t *testing.T, faults ...fault) {
 
 // TestE2EDoctorNamesEachFault gives each fault a cluster of its own.
 func TestE2EDoctorNamesEachFault(t *testing.T) {
-	slow(t, 60)
+	slow(t, 150)
 	for _, f := range slices.Concat(serviceFaults(), workerFaults()) {
 		t.Run(f.name, func(t *testing.T) { injectAndMend(t, f) })
 	}

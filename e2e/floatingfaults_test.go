@@ -101,7 +101,7 @@ func TestE2EFloatingFaults(t *testing.T) {
 
 // TestE2EFloatingFaultsAtLength also checks the bounds: two nodes answer for 2 s at most, and none for 5 s at most.
 func TestE2EFloatingFaultsAtLength(t *testing.T) {
-	slow(t, 60)
+	slow(t, 400)
 	if none, two := floatingFaults(t, 80); none > 16 || two > 7 {
 		t.Errorf("no node answered in %d rounds in a row, and two in %d: 16 and 7 are allowed", none, two)
 	}

@@ -52,7 +52,7 @@ func upMany(t *testing.T, count int) (cluster, []string) {
 }
 
 func TestE2EFortyNodes(t *testing.T) {
-	slow(t, 60)
+	slow(t, 130)
 	const count = 40
 	c, nodes := upMany(t, count)
 	logged := c.logsSince(nodes)

@@ -31,7 +31,7 @@ const (
 // certificate has run out. Now and then all is mended. Then the cluster is still one, every member is back without a
 // command, and has what was acknowledged.
 func TestE2EMembers(t *testing.T) {
-	slow(t, 60)
+	slow(t, 300)
 	t.Parallel()
 	walkMembers(t, nil)
 }

@@ -121,7 +121,7 @@ func TestE2ECreateToAnswer(t *testing.T) {
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	rounds := 20
-	if !alsoSlow(60) {
+	if !alsoSlow(90) {
 		rounds = 3
 	}
 	for i := range rounds {
@@ -137,7 +137,7 @@ func TestE2ECreateToAnswer(t *testing.T) {
 }
 
 func TestE2EScaleTo100(t *testing.T) {
-	slow(t, 60)
+	slow(t, 20)
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	var probes []sandbox

@@ -20,7 +20,7 @@ import (
 // cluster. A language whose packages are missing is skipped, with the reason.
 func TestE2EPrograms(t *testing.T) {
 	t.Parallel()
-	slow(t, 60)
+	slow(t, 120)
 	c := up(t)
 	dir := filepath.Join(c.Dir(), "programs")
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -75,7 +75,7 @@ func TestE2EPrograms(t *testing.T) {
 // also scale a service with fields that they do not know, and must change nothing else of it.
 func TestE2EOldPrograms(t *testing.T) {
 	t.Parallel()
-	slow(t, 60)
+	slow(t, 80)
 	if os.Getenv("SWARMNET_OLD") == "" {
 		t.Skip("SWARMNET_OLD names no old version: make e2e-long builds it")
 	}

@@ -19,7 +19,7 @@ import (
 // fires and ends, and every panel of the Grafana dashboard has data.
 func TestE2EPrometheus(t *testing.T) {
 	t.Parallel()
-	slow(t, 60)
+	slow(t, 70)
 	prometheus, promtool := interpreter(t, "prometheus", "--version"), interpreter(t, "promtool", "--version")
 	check := func(input string, args ...string) {
 		cmd := exec.Command(promtool, args...)

@@ -138,7 +138,7 @@ func TestE2EWholeClusterOffAndOn(t *testing.T) {
 // must answer all the time. When the daemon starts again, it must catch up with the cluster before it removes
 // anything, so that clients do not notice the restart either.
 func TestE2EDaemonAwayForLong(t *testing.T) {
-	slow(t, 60)
+	slow(t, 40)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

@@ -84,7 +84,7 @@ func TestE2ERootRotation(t *testing.T) {
 
 // TestE2EExternalRoot begins with an intermediate from openssl, and shows what a rotation makes invalid.
 func TestE2EExternalRoot(t *testing.T) {
-	slow(t, 60)
+	slow(t, 30)
 	needs.Programs(t, "openssl")
 	t.Parallel()
 	c, dir, addr := hosts(t, 3), t.TempDir(), lab.Addr("n1").String()+":4747"

@@ -212,7 +212,7 @@ func TestE2EStoppedSandboxesLeaveNothing(t *testing.T) {
 	}
 	before := left()
 	rounds := 5
-	if !alsoSlow(60) {
+	if !alsoSlow(90) {
 		rounds = 1
 	}
 	for round := range rounds {

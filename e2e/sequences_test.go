@@ -31,7 +31,7 @@ func TestE2ERandomCommands(t *testing.T) {
 		return nil
 	})
 	seeds := 2
-	if alsoSlow(60) {
+	if alsoSlow(50) {
 		seeds = sequences.Count(5)
 	}
 	for seed := range uint64(seeds) {

@@ -177,7 +177,7 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 // all nodes. One manager holds the feature level meanwhile. Then the cluster rises, and a manager of the older version
 // does no harm.
 func TestE2EUpgrade(t *testing.T) {
-	slow(t, 60)
+	slow(t, 30)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
 		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")

@@ -29,7 +29,7 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("all tests run as an ordinary user already")
 	}
-	full := alsoSlow(60)
+	full := alsoSlow(120)
 	for _, who := range []struct {
 		name    string
 		uid     uint32
