@@ -192,6 +192,22 @@ func (m *member) observe(set swarmnet.AssignmentSet) {
 			m.log.Error("cannot save the list of managers", "err", err)
 		}
 	}
+	m.followAssignedRoleLocked()
+}
+
+// followAssignedRole sets wantRole to the role in the last assignment set.
+//
+// When a demoted manager has stopped, wantRole becomes worker, so that it does not start again with its old
+// certificate. The node may have been promoted in the meantime, and no further set need follow. So the last set applies
+// again once that certificate is replaced.
+func (m *member) followAssignedRole() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.followAssignedRoleLocked()
+}
+
+func (m *member) followAssignedRoleLocked() {
+	set := &m.set
 	if self, ok := set.Nodes[set.Self]; ok && self.Spec.Role != m.wantRole && set.Cluster.Epoch >= m.epoch {
 		m.wantRole = self.Spec.Role
 		m.wakeForRole()
@@ -228,6 +244,9 @@ func (m *member) renewals(ctx context.Context) error {
 	retry := time.Duration(0)
 	var renewed time.Time
 	for {
+		if m.id.Role() == swarmnet.RoleWorker {
+			m.followAssignedRole()
+		}
 		since := time.Duration(-1)
 		if !renewed.IsZero() {
 			since = time.Since(renewed)
@@ -268,6 +287,7 @@ func (m *member) renewals(ctx context.Context) error {
 			continue
 		}
 		retry, renewed = 0, time.Now()
+		m.followAssignedRole()
 		if m.wantedRole() != m.id.Role() {
 			retry = 250 * time.Millisecond // the manager that renewed it does not know the new role yet
 		}

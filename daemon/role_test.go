@@ -28,6 +28,10 @@ func runMemberIn(t *testing.T, dir string, id *ca.Identity, via []string, b *man
 	t.Helper()
 	d := &daemon{cfg: Config{DataDir: dir}, log: slog.New(slog.DiscardHandler)}
 	m := newMember(d, id, record{Addresses: addresses{Listen: "127.0.0.1:0"}, Managers: via}, b)
+	return startMember(t, m)
+}
+
+func startMember(t *testing.T, m *member) *member {
 	ctx, cancel := context.WithCancel(context.Background())
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.runManager(ctx) })
@@ -35,7 +39,7 @@ func runMemberIn(t *testing.T, dir string, id *ca.Identity, via []string, b *man
 	t.Cleanup(func() {
 		cancel()
 		if err := g.Wait(); err != nil {
-			t.Errorf("member %s: %v", id.NodeID(), err)
+			t.Errorf("member %s: %v", m.id.NodeID(), err)
 		}
 	})
 	return m
@@ -150,5 +154,34 @@ func TestManagerStartsWithTheRole(t *testing.T) {
 	cancel()
 	if err := <-ended; err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestPromotionWhileTheManagerStops promotes a node before its former manager has stopped. No further assignment set
+// arrives. The node must join the group, whether or not it has renewed its certificate by then.
+func TestPromotionWhileTheManagerStops(t *testing.T) {
+	for _, certified := range []swarmnet.Role{swarmnet.RoleWorker, swarmnet.RoleManager} {
+		t.Run(certified.String(), func(t *testing.T) {
+			cluster, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), time.Now())
+			if err != nil {
+				t.Fatal(err)
+			}
+			id, node, err := ca.FirstManager(cluster, "m1", swarmnet.AvailabilityActive, time.Now())
+			if err != nil {
+				t.Fatal(err)
+			}
+			first := managers(t, runMember(t, id, nil, &manager.Bootstrap{Cluster: cluster, Node: node}), 1)
+			token, _ := ca.TokenFor(cluster, certified)
+			via := []string{first.Addr().String()}
+			joined, err := ca.Join(t.Context(), via, token, "m2", swarmnet.AvailabilityActive)
+			if err != nil {
+				t.Fatal(err)
+			}
+			d := &daemon{cfg: Config{DataDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+			m := newMember(d, joined.Identity, record{Addresses: addresses{Listen: "127.0.0.1:0"}}, nil)
+			giveRole(t, first, m, swarmnet.RoleManager)
+			m.setWanted(swarmnet.RoleWorker) // as afterDemotion does
+			managers(t, startMember(t, m), 2)
+		})
 	}
 }

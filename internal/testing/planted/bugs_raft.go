@@ -10,6 +10,12 @@ func raftBugs() []Bug {
 		Test: Test{"manager", "TestTwoForce"},
 		Why:  "Two managers that were both forced go on as two clusters of one id.",
 	}, {
+		Name: "promotion-lost-while-manager-stops", File: "daemon/member.go",
+		Old:  "time.Now()\n		m.followAssignedRole()\n",
+		New:  "time.Now()\n",
+		Test: Test{"daemon", "TestPromotionWhileTheManagerStops"},
+		Why:  "A node that is promoted while its manager stops renews its certificate for ever, and never joins.",
+	}, {
 		Name: "raft-acknowledge-before-durable", File: dir + "/log.go",
 		Old:  "n.wal.Append(b, n.mustSync(b))",
 		New:  "n.wal.Append(b, false)",
