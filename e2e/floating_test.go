@@ -136,6 +136,9 @@ func TestE2EFloatingKeepsConnections(t *testing.T) {
 	clients := c.frontClients()
 	for i, to := range []string{"n3", "n1", "n2"} {
 		c.must("n1", "address", "move", "front", to)
+		if slices.ContainsFunc(without(three, to), c.hasFront) {
+			t.Errorf("the move to %s has returned while another node has the address", to)
+		}
 		if got := c.frontOn(three...); got != to {
 			t.Fatalf("%s has the address after a move to %s", got, to)
 		}

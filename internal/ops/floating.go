@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -108,11 +109,17 @@ func (c Client) RemoveFloatingAddress(ctx context.Context, ref string) error {
 const (
 	holderTimeout = 30 * time.Second
 	holderPoll    = 50 * time.Millisecond
+	// releaseTimeout bounds the wait for a former holder, because the report of a failed node stays for a while.
+	releaseTimeout = 5 * time.Second
 )
 
 // AwaitHolder waits until a node that accept agrees to holds a floating address, and returns its report.
+//
+// It also waits until the former holder has released the address. Until then, that host's own connections to the
+// address have it as their source, so they hang when it goes.
 func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept func(swarmnet.FloatingReport) bool,
 ) (swarmnet.FloatingReport, error) {
+	var taken time.Time
 	for end := time.Now().Add(holderTimeout); ; time.Sleep(holderPoll) {
 		a, err := c.FloatingAddress(ctx, string(id))
 		if err != nil {
@@ -121,7 +128,13 @@ func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept 
 		r, held := a.Holder()
 		switch {
 		case held && accept(r):
-			return r, nil
+			if taken.IsZero() {
+				taken = time.Now()
+			}
+			former := func(o swarmnet.FloatingReport) bool { return o.Node != r.Node && o.Interface != "" }
+			if !slices.ContainsFunc(a.Reports, former) || time.Since(taken) >= releaseTimeout {
+				return r, nil
+			}
 		case time.Now().Before(end):
 		case held:
 			return r, fmt.Errorf("address %s is still on node %s after %s: see `swarmnet doctor` there",

@@ -33,6 +33,12 @@ func agentBugs() []Bug {
 		Test: Test{"internal/floating", "TestSchedules"},
 		Why:  "A holder whose link returns before its daemon answers beside the new one.",
 	}, {
+		Name: "floating-move-returns-early", File: "internal/ops/floating.go",
+		Old:  "time.Since(taken) >= releaseTimeout",
+		New:  "time.Since(taken) >= 0",
+		Test: Test{"internal/ops", "TestAwaitHolderWaitsForTheRelease"},
+		Why:  "A request from the former holder's host hangs right after a move.",
+	}, {
 		Name: "floating-term-beats-witness", File: "internal/floating/frame.go",
 		Old:  "	case f.Witnessed != o.Witnessed:\n		return f.Witnessed\n",
 		New:  "",
