@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/priority"
 	"github.com/swarmnet/swarmnet/internal/timerslack"
 )
 
@@ -92,6 +93,9 @@ func ShimMain(args []string) int {
 	}
 	debug.SetGCPercent(400)                                    // until shrink: its start allocates much, once
 	if err := timerslack.Set(timerslack.Default); err != nil { // the workload must not inherit the daemon's value
+		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
+	}
+	if err := priority.Reset(); err != nil { // nor its priority
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
 	syscall.Umask(0o022) // nor its umask

@@ -19,6 +19,7 @@ import (
 	"golang.zx2c4.com/wireguard/tun"
 
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/priority"
 )
 
 // Command is the first argument with which the program must call Main.
@@ -107,6 +108,7 @@ func (d Device) stopProcess() error {
 
 // Main is the process of wireguard-go. Its argument is the path of the control socket. It returns the exit status.
 func Main(args []string, stderr io.Writer) int {
+	_ = priority.Reset() // the traffic of workloads must not starve the daemon
 	if err := serve(args, stderr); err != nil {
 		fmt.Fprintln(stderr, "Error:", err)
 		return 1
