@@ -14,7 +14,9 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/daemon"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/logkeys"
+	"github.com/swarmnet/swarmnet/internal/priority"
 	"github.com/swarmnet/swarmnet/internal/procs"
 	"github.com/swarmnet/swarmnet/internal/timerslack"
 	"github.com/swarmnet/swarmnet/internal/version"
@@ -56,9 +58,15 @@ func (a *app) daemonCmd() *cobra.Command {
 		if err := timerslack.Set(daemonSlack); err != nil {
 			logger.Warn("an idle daemon will take more of the processor", "err", err)
 		}
+		if err := priority.Raise(); err != nil {
+			logger.Info("the daemon has no CPU priority over its workloads", "err", err)
+		}
+		meter := lag.Start()
+		defer meter.Stop()
 		ctx, cancel := context.WithCancel(cmd.Context())
 		var watch sync.WaitGroup
 		watch.Go(func() { procs.Watch(ctx) })
+		watch.Go(func() { meter.Run(ctx, logger) })
 		defer watch.Wait()
 		defer cancel()
 		return daemon.Run(ctx, f.c)
