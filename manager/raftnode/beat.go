@@ -6,6 +6,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/swarmnet/swarmnet/internal/lag"
 )
 
 // tickLoop advances the raft clock. It wakes only when a tick can have an effect, and then makes up for all ticks
@@ -79,13 +81,38 @@ func (n *Node) catchUp() {
 		return
 	}
 	due := int(time.Since(n.lastTick) / n.cfg.TickInterval)
-	if late := due - n.sleepTicks; late > 0 {
-		n.lastTick, due = n.lastTick.Add(time.Duration(late)*n.cfg.TickInterval), n.sleepTicks
+	most := n.sleepTicks
+	if n.core.isLeader { // an overdue heartbeat must not wait for further wake-ups, which may be as late
+		most = max(most, n.cfg.HeartbeatTicks)
+	}
+	if late := due - most; late > 0 {
+		n.lastTick, due = n.lastTick.Add(time.Duration(late)*n.cfg.TickInterval), most
 	}
 	for range due {
 		n.lastTick = n.lastTick.Add(n.cfg.TickInterval)
+		n.core.graceTicks = uint64(lag.Grace() / n.cfg.TickInterval)
 		n.core.tick()
 	}
+}
+
+// tickRaft advances raft's clock. During graceTicks, a follower does not campaign and a leader does not step down.
+// Safety does not depend on either, because every read and write asks a quorum.
+func (c *core) tickRaft() {
+	inGrace := func(heard uint64) bool {
+		timeout := heard + uint64(c.cfg.ElectionTicks)
+		return c.ticks >= timeout && c.ticks < timeout+c.graceTicks
+	}
+	if c.isLeader {
+		// Its clock must go on for the heartbeats. A response without a context only marks a member as active.
+		for id, heard := range c.heard {
+			if inGrace(heard) {
+				_ = c.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), Term: new(c.term)})
+			}
+		}
+	} else if c.leaderID != 0 && inGrace(c.leaderTick) {
+		return
+	}
+	c.raw.Tick()
 }
 
 // idleTicks returns the number of ticks that tickLoop may skip, because none of them can have an effect. While a

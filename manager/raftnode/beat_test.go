@@ -2,7 +2,10 @@ package raftnode
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/swarmnet/swarmnet/internal/lag"
 )
 
 // TestIdleTicks shows how many ticks a node can skip. A leader wakes for each heartbeat, and a follower shortly before
@@ -79,4 +82,48 @@ func TestCatchUp(t *testing.T) {
 		}
 		was = ticks()
 	}
+}
+
+func TestALateLeaderRunsTheTicksOfAHeartbeat(t *testing.T) {
+	g := newGroup(t)
+	g.grow(1)
+	n := g.leader().node
+	was := n.core.ticks
+	n.cfg.TickInterval, n.cfg.HeartbeatTicks = time.Hour, 3
+	n.sleepTicks, n.lastTick = 1, time.Now().Add(-50*time.Hour)
+	n.catchUp()
+	if got := n.core.ticks - was; got != 3 {
+		t.Errorf("it has run %d ticks instead of 3", got)
+	}
+}
+
+func TestMembersThatRunLateKeepTheirLeaderForTheGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.grow(3)
+		leader, cfg := g.leader().id, g.leader().node.cfg
+		for _, m := range g.nodes {
+			m.node.sleepTicks, m.node.lastTick = 1, time.Now()
+		}
+		followersAfter := func(d time.Duration) (count int) {
+			for range d / cfg.TickInterval {
+				time.Sleep(cfg.TickInterval)
+				g.stabilize()
+			}
+			for _, m := range g.nodes {
+				if m.node.Status().Leader == leader {
+					count++
+				}
+			}
+			return count
+		}
+		defer lag.Start().Stop()
+		g.cut = func(from, to uint64) bool { return from == leader || to == leader }
+		if got := followersAfter(lag.MaxGrace); got != 3 {
+			t.Errorf("during the grace, %d of 3 members keep the leader", got)
+		}
+		if got := followersAfter(3 * time.Duration(cfg.ElectionTicks) * cfg.TickInterval); got != 0 {
+			t.Errorf("after the grace, %d members keep the leader", got)
+		}
+	})
 }

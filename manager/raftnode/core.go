@@ -21,6 +21,7 @@ type core struct {
 	addrs      addrs             // addresses that the members table does not contain yet
 	heard      map[uint64]uint64 // by member: the tick of its last message
 	ticks      uint64
+	graceTicks uint64 // added to the election timeout while this process runs late
 	term       uint64
 	leaderID   uint64
 	leaderTick uint64 // the tick of the last message from the leader
@@ -81,7 +82,7 @@ func newCore(cfg *Config, s *storage, m members) (*core, error) {
 // tick advances the clock by one tick.
 func (c *core) tick() {
 	c.ticks++
-	c.raw.Tick()
+	c.tickRaft()
 	c.proposals.expire(c.ticks, uint64(c.cfg.ElectionTicks))
 	c.reads.expire(c.ticks, uint64(c.cfg.ElectionTicks))
 	c.tellAddrs()

@@ -40,8 +40,8 @@ func raftBugs() []Bug {
 		Why:  "A dead connection is never noticed.",
 	}, {
 		Name: "raft-makes-up-for-a-pause", File: dir + "/beat.go",
-		Old:  "	if late := due - n.sleepTicks; late > 0 {\n",
-		New:  "	if late := due - n.sleepTicks; late > 1000 {\n",
+		Old:  "	if late := due - most; late > 0 {\n",
+		New:  "	if late := due - most; late > 1000 {\n",
 		Test: Test{dir, "TestCatchUp"},
 		Why:  "A process that was held up campaigns before it has read what its leader sent meanwhile.",
 	}, {

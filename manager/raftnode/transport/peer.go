@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	swarmnetv1 "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -119,7 +120,7 @@ func (p *peer) stream(ctx context.Context) (arrived bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// gRPC itself has no limit on the time for a connection attempt.
-	late := time.AfterFunc(dialTimeout, cancel)
+	late := lag.AfterFunc(dialTimeout, cancel)
 	defer late.Stop()
 	conn, err := p.t.cfg.Dial(ctx, p.to.Addr)
 	if err != nil {
@@ -155,7 +156,7 @@ func (p *peer) stream(ctx context.Context) (arrived bool, err error) {
 	}
 	self := p.t.cfg.Self
 	batch := &swarmnetv1.RaftMessages{ClusterId: p.t.cfg.ClusterID, From: self.ID, FromAddr: self.Addr, To: p.to.ID, Epoch: p.t.cfg.Epoch()}
-	idle, responseTimer := time.NewTimer(p.t.cfg.Idle), time.NewTimer(responseTimeout)
+	idle, responseTimer := time.NewTimer(p.t.cfg.Idle), lag.NewTimer(responseTimeout)
 	defer idle.Stop()
 	defer responseTimer.Stop()
 	responseTimer.Stop()

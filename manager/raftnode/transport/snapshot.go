@@ -5,11 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
-	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	swarmnetv1 "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -24,7 +24,7 @@ func (t *Transport) sendSnapshot(ctx context.Context, to raftnode.Peer, msg *pb.
 		return err
 	}
 	defer image.Close()
-	late := time.AfterFunc(dialTimeout, cancel)
+	late := lag.AfterFunc(dialTimeout, cancel)
 	defer late.Stop()
 	conn, err := t.cfg.Dial(ctx, to.Addr)
 	if err != nil {
