@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -87,7 +88,7 @@ func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller
 }
 
 func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, data []byte) ([]state.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout+lag.Grace())
 	defer cancel()
 	start := time.Now()
 	v, err := node.Propose(ctx, data)
@@ -108,7 +109,7 @@ func (m *Manager) Linearize(ctx context.Context) error {
 	if node == nil {
 		return errStarting
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout+lag.Grace())
 	defer cancel()
 	return m.rpcError(node.Linearize(ctx))
 }

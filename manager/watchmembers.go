@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/pulse"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -43,7 +44,7 @@ func (m *Manager) watchMembers(ctx context.Context) error {
 			if !ok {
 				heard = begin
 			}
-			return now.Sub(heard) < memberGrace
+			return now.Sub(heard) < memberGrace+lag.Grace()
 		}
 		m.closeLostSessions(ctx, view, alive)
 		m.findMoved(view, st)

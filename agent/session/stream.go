@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/pulse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -32,7 +33,7 @@ type client = pb.Dispatcher_SessionClient
 func (s *Session) stream(ctx context.Context, addr string, save chan<- struct{}) (welcomed bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	late := time.AfterFunc(welcomeTimeout, func() { cancel(fmt.Errorf("no answer within %s", welcomeTimeout)) })
+	late := lag.AfterFunc(welcomeTimeout, func() { cancel(fmt.Errorf("no answer within %s", welcomeTimeout)) })
 	defer late.Stop()
 	conn, err := s.cfg.Dial(ctx, addr)
 	if err != nil {

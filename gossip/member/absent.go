@@ -8,11 +8,15 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/lag"
 )
 
 // Nodes that return from a partition bring the news that healthy nodes are dead. Those refute it, but memberlist
 // spreads only some hundred news a second. So in a large cluster, a peer that is no member for memberlist is alive as
 // long as it answers our own pings. Older versions do not answer, so memberlist alone decides about them.
+//
+// A node that runs late does the same in a cluster of any size, and sends more pings. memberlist's awareness only
+// lengthens probes: its suspicion timeout also counts time in which the refutation could not be read.
 
 const (
 	// smallCluster is the most peers with which memberlist alone decides.
@@ -31,7 +35,7 @@ const (
 
 // absence is the state of a listed peer that is no member for memberlist.
 type absence struct {
-	pingsLeft int // until a peer that is alive counts as dead
+	pingsLeft int // until a peer that is alive counts as dead; negative during the grace
 	nextPing  time.Time
 }
 
@@ -44,7 +48,7 @@ func (m *Member) noteAbsent(id swarmnet.NodeID) {
 	m.absent[id] = a
 	signal(m.contact)
 	signal(m.pingsNeeded)
-	if m.alive(id) && m.large() {
+	if m.alive(id) && (m.large() || lag.Grace() > 0) {
 		*a = absence{pingsLeft: firstPings}
 		m.sendPing(id, gossip.Message{Ping: true})
 	} else if m.alive(id) {
@@ -75,12 +79,12 @@ func (m *Member) pingAbsent(ctx context.Context) error {
 func (m *Member) pingDue(now time.Time) (more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	dead := 0
+	dead, gracePings := 0, int(lag.Grace()/pingTick)
 	for id, a := range m.absent {
 		alive := m.alive(id)
 		switch {
 		case now.Before(a.nextPing):
-		case alive && a.pingsLeft == 0:
+		case alive && a.pingsLeft+gracePings <= 0:
 			a.nextPing = now.Add(deadPause)
 			m.setAlive(id, false)
 		case alive:

@@ -1,10 +1,12 @@
 package member
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/lag"
 )
 
 // A node that falls silent is not declared dead before a probe has failed (0.5 s) and the suspicion has lasted 1.5 s.
@@ -26,6 +28,27 @@ func TestShortSilenceIsNoDeath(t *testing.T) {
 				t.Error("the node is dead after less than 2 s of silence")
 			}
 			w.eventually("the node is dead", 10*time.Second, func() bool { return is(gossip.Dead) })
+		})
+	}
+}
+
+func TestANodeThatRunsLateWaitsLongerForItsPeers(t *testing.T) {
+	for _, size := range []int{3, smallCluster + 2} {
+		virtually(t, size, func(t *testing.T, w *world) {
+			w.prepare = func(_ int, m *Member) { m.log = slog.New(slog.DiscardHandler) }
+			for i := range size {
+				w.up(i, w.settings(1, key1))
+			}
+			w.eventually("all are alive", 15*time.Second, w.whole)
+			defer lag.Start().Stop()
+			silent := w.infos[2].GossipAddr.String()
+			dead := func() bool { return w.nodes[0].View().Nodes[w.infos[2].NodeID] == gossip.Dead }
+			w.net.cut(func(from, to string) bool { return from == silent || to == silent })
+			time.Sleep(time.Second + lag.MaxGrace)
+			if dead() {
+				t.Errorf("one of %d nodes is dead before the end of its grace", size)
+			}
+			w.eventually("the node is dead", 15*time.Second, dead)
 		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -99,7 +100,7 @@ func (ss *session) serve(ctx context.Context) error {
 	if err := ss.send(ctx, ss.complete); err != nil {
 		return err
 	}
-	deadline := time.NewTimer(missedHeartbeats * ss.period())
+	deadline := lag.NewTimer(missedHeartbeats * ss.period())
 	defer deadline.Stop()
 	heard := func(m *pb.AgentMessage) error {
 		defer func() { deadline.Reset(missedHeartbeats * ss.period()) }()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -46,4 +47,28 @@ func TestBusySessionDoesNotCallItsAgentSilent(t *testing.T) {
 			t.Error("an agent that is really silent keeps its session")
 		}
 	})
+}
+
+type quickStream struct{ pb.Dispatcher_SessionServer }
+
+func (quickStream) Send(*pb.ManagerMessage) error { return nil }
+
+func TestOnlyAManagerThatRunsLateWaitsLongerForHeartbeats(t *testing.T) {
+	for _, grace := range []time.Duration{0, lag.MaxGrace} {
+		synctest.Test(t, func(t *testing.T) {
+			node := id[swarmnet.NodeID]("n1")
+			ss := &session{
+				server: New(Config{Backend: fixedState{s: newWorld(t, "n1").s}}), stream: quickStream{},
+				in: &inbox{}, feed: Feed{Manager: node, Node: node, Epoch: 1}, reports: newReports(nil, node, 1),
+			}
+			if grace > 0 {
+				defer lag.Start().Stop()
+			}
+			began := time.Now()
+			err := ss.serve(t.Context())
+			if got, want := time.Since(began), missedHeartbeats*ss.period()+grace; got != want {
+				t.Errorf("the session ends after %v instead of %v: %v", got, want, err)
+			}
+		})
+	}
 }

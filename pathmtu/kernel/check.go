@@ -66,7 +66,7 @@ func (c *Checker) Run(ctx context.Context, p Prober, checks []Check, answered fu
 		}
 		return err
 	}
-	for try := 0; try < tries && missing > 0 && err == nil; try++ {
+	for try := 0; try < triesNow() && missing > 0 && err == nil; try++ {
 		sent := 0
 		for i, k := range checks {
 			if got[i] || err != nil {

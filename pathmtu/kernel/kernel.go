@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/pathmtu"
@@ -28,6 +29,9 @@ const (
 	tries = 5
 	pause = 400 * time.Millisecond
 )
+
+// triesNow returns tries, or more while this process runs late. A read after its deadline ignores waiting replies.
+func triesNow() int { return tries + int(lag.Grace()/pause) }
 
 // Prober sends packets from one node.
 type Prober struct {
@@ -201,7 +205,7 @@ func (w *way) answered(ctx context.Context, sizes []int) (int, error) {
 	first := w.seq // number of the smallest size; the others follow
 	w.seq += uint16(len(sizes))
 	got := make([]bool, len(sizes))
-	for range tries {
+	for try := 0; try < triesNow(); try++ {
 		for i, size := range sizes {
 			if got[i] {
 				continue
