@@ -31,6 +31,20 @@ func (c cluster) logsSince(nodes []string) func(node string) string {
 	return func(node string) string { return read(node)[before[node]:] }
 }
 
+// lostNothing fails the test if a node has logged a sign of a loss.
+func (c cluster) lostNothing(nodes []string, logged func(node string) string) {
+	c.t.Helper()
+	for _, n := range nodes {
+		for line := range strings.Lines(logged(n)) {
+			for _, sign := range signsOfLoss {
+				if strings.Contains(line, sign) {
+					c.t.Errorf("%s: %s", n, line)
+				}
+			}
+		}
+	}
+}
+
 // upMany returns a cluster with three managers once its nodes have met, because until then they keep the machine busy.
 func upMany(t *testing.T, count int) (cluster, []string) {
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: count - 3}), t}
@@ -74,15 +88,7 @@ func TestE2EFortyNodes(t *testing.T) {
 		return nil
 	})
 	c.answers(web80("n40", 8080))
-	for _, n := range nodes {
-		for line := range strings.Lines(logged(n)) {
-			for _, sign := range signsOfLoss {
-				if strings.Contains(line, sign) {
-					t.Errorf("%s: %s", n, line)
-				}
-			}
-		}
-	}
+	c.lostNothing(nodes, logged)
 
 	t.Log("real losses show these signs")
 	for _, n := range threeNodes {
