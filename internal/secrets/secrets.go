@@ -46,10 +46,12 @@ func For(t swarmnet.Task, all map[swarmnet.SecretID]swarmnet.Secret) (g Given) {
 
 // Contents returns the content for each element of the task's Spec.Secrets, with its templates executed.
 func (g Given) Contents(t swarmnet.Task, on swarmnet.Node) (out [][]byte, err error) {
+	var m meter
+	defer m.close()
 	for i, v := range g.versions {
 		ref, data := t.Spec.Secrets[i], v.Data
 		if v.Templated {
-			r := rendering{task: t, versions: g.versions, confidential: ref.Kind == swarmnet.KindSecret}
+			r := rendering{meter: &m, task: t, versions: g.versions, confidential: ref.Kind == swarmnet.KindSecret}
 			if data, err = r.render(data, on); err != nil {
 				return nil, fmt.Errorf("the template of %s %s fails: %w", ref.Kind, ref.Name, err)
 			}

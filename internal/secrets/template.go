@@ -2,30 +2,24 @@ package secrets
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"text/template"
-	"text/template/parse"
 
 	"github.com/swarmnet/swarmnet"
 )
 
-const (
-	maxResult = 4 << 20 // bytes
-	maxSteps  = 10_000_000
-)
-
-var errTooLong = fmt.Errorf("it does not end, or its result has more than %d MiB", maxResult>>20)
-
 // CheckTemplate returns an error if the newest version of a secret or a config is a template that cannot be parsed.
+// The error is for the sender of the content, so it may quote a config.
 func CheckTemplate(s swarmnet.Secret) error {
 	if !s.Newest().Templated {
 		return nil
 	}
-	r := rendering{confidential: s.Kind == swarmnet.KindSecret}
+	r := rendering{meter: new(meter), confidential: s.Kind == swarmnet.KindSecret, forAuthor: true}
+	defer r.close()
 	if _, err := r.parse(s.Newest().Data); err != nil {
 		return fmt.Errorf("%s %s is no Go template: %w", s.Kind, s.Name, err)
 	}
@@ -34,24 +28,29 @@ func CheckTemplate(s swarmnet.Secret) error {
 
 // rendering is one execution of a template for a task.
 type rendering struct {
+	*meter
 	task     swarmnet.Task
 	versions []swarmnet.SecretVersion
-	// confidential is set if an error could quote a secret or the value of a variable.
+	// confidential is set if an error could quote a secret, another config or the value of a variable.
 	confidential bool
-	// fault is an error of a function that quotes only the template.
+	// forAuthor is set if an error may quote the template. Every role can read the error of a task.
+	forAuthor bool
+	// fault is an error of a function that quotes only a name.
 	fault  error
 	text   string
 	result []byte
-	steps  int
+	read   map[int]string // contents, by their index in versions
 }
 
 func (r *rendering) parse(text []byte) (*template.Template, error) {
-	r.text = string(text)
-	t, err := template.New("").Option("missingkey=zero").Funcs(template.FuncMap{
+	r.text, r.read = string(text), map[int]string{}
+	if err := r.admit(r.text); err != nil {
+		return nil, err
+	}
+	t, err := template.New("").Option("missingkey=zero").Funcs(r.textFuncs()).Funcs(template.FuncMap{
 		"env":    r.env,
 		"secret": func(target string) (string, error) { return r.content(swarmnet.KindSecret, target) },
 		"config": func(target string) (string, error) { return r.content(swarmnet.KindConfig, target) },
-		"join":   func(separator string, texts ...string) string { return strings.Join(texts, separator) },
 	}).Parse(r.text)
 	return t, r.explain(err)
 }
@@ -62,12 +61,12 @@ func (r *rendering) render(text []byte, on swarmnet.Node) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, part := range t.Templates() {
-		countSteps(part.Root)
+	if err := r.instrument(t); err != nil {
+		return nil, err
 	}
 	switch err := t.Execute(r, r.task.TemplateData(on)); {
-	case errors.Is(err, errTooLong):
-		return nil, errTooLong
+	case r.exceeded != nil:
+		return nil, r.exceeded
 	case r.fault != nil && !secret:
 		return nil, r.fault
 	default:
@@ -82,31 +81,51 @@ func (r *rendering) explain(err error) error {
 	}
 	place, cause, _ := strings.Cut(strings.TrimPrefix(err.Error(), "template: :"), ": ")
 	line := place[:len(place)-len(strings.TrimLeft(place, "0123456789"))]
-	if r.confidential {
-		cause = "the cause is not shown, because it may quote a secret"
+	const hidden = "the cause is not shown, because it may quote a secret or a config"
+	switch {
+	case r.confidential:
+		cause = hidden
+	case !r.forAuthor:
+		cause = cmp.Or(harmlessCause(cause), hidden)
 	}
-	return fmt.Errorf("line %s: %s", cmp.Or(line, "1"), strings.TrimPrefix(cause, `executing "" `))
+	return fmt.Errorf("line %s: %s", cmp.Or(line, "1"), cause)
 }
 
-func (r *rendering) env(name string) string {
+// harmlessCause returns the part of an error that has no value in it, or "" for an unknown error.
+func harmlessCause(cause string) string {
+	known := regexp.MustCompile(`>: (can't evaluate field \w{1,64}|wrong number of args|wrong type for value|` +
+		`range can't iterate|can't give argument to non-function|error calling [a-z]{2,8}\b)`)
+	return strings.TrimPrefix(known.FindString(cause), ">: ")
+}
+
+func (r *rendering) env(name string) (string, error) {
 	r.confidential = true
+	if err := r.spend(len(r.task.Spec.Env)/searchesPerStep, len(name)); err != nil {
+		return "", err
+	}
+	prefix := name + "="
 	for _, e := range slices.Backward(r.task.Spec.Env) {
-		if value, ok := strings.CutPrefix(e, name+"="); ok {
-			return value
+		if value, ok := strings.CutPrefix(e, prefix); ok {
+			return value, nil
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // content returns the content of a secret or a config of the task. Docker finds it by its target, as the user gave it.
 // A name is accepted, too.
 func (r *rendering) content(kind swarmnet.SecretKind, target string) (string, error) {
+	r.confidential = true
+	if err := r.spend(len(r.versions)/searchesPerStep, len(target)); err != nil {
+		return "", err
+	}
 	dir := swarmnet.ConfigsDir
 	if kind == swarmnet.KindSecret {
-		r.confidential, dir = true, swarmnet.SecretsDir
+		dir = swarmnet.SecretsDir
 	}
+	inRoot, inDir := path.Join("/", target), path.Join(dir, target)
 	i := slices.IndexFunc(r.task.Spec.Secrets, func(ref swarmnet.SecretRef) bool {
-		return ref.Kind == kind && (ref.Target == path.Join("/", target) || ref.Target == path.Join(dir, target))
+		return ref.Kind == kind && (ref.Target == inRoot || ref.Target == inDir)
 	})
 	if i < 0 {
 		i = slices.IndexFunc(r.task.Spec.Secrets, func(ref swarmnet.SecretRef) bool {
@@ -114,7 +133,10 @@ func (r *rendering) content(kind swarmnet.SecretKind, target string) (string, er
 		})
 	}
 	if i >= 0 {
-		return string(r.versions[i].Data), nil
+		if _, ok := r.read[i]; !ok && r.spend(0, len(r.versions[i].Data)) == nil {
+			r.read[i] = string(r.versions[i].Data)
+		}
+		return r.read[i], r.exceeded
 	}
 	if strings.Contains(r.text, `"`+target+`"`) { // otherwise it was computed, perhaps from a secret
 		r.fault = fmt.Errorf("the service has no %s %q", kind, target)
@@ -122,32 +144,11 @@ func (r *rendering) content(kind swarmnet.SecretKind, target string) (string, er
 	return "", fmt.Errorf("the service has no such %s", kind)
 }
 
-// Write takes the result. Each pass of a loop calls it, see countSteps.
+// Write takes the result.
 func (r *rendering) Write(p []byte) (int, error) {
-	if r.steps++; r.steps > maxSteps || len(r.result)+len(p) > maxResult {
-		return 0, errTooLong
+	if err := cmp.Or(r.require(len(r.result)+len(p) <= maxResult, errTooLong), r.spend(0, len(p))); err != nil {
+		return 0, err
 	}
 	r.result = append(r.result, p...)
 	return len(p), nil
-}
-
-// countSteps adds an empty text to each list of a template, so that a loop without output calls Write, too.
-func countSteps(list *parse.ListNode) {
-	if list == nil {
-		return
-	}
-	for _, n := range list.Nodes {
-		var b parse.BranchNode
-		switch n := n.(type) {
-		case *parse.IfNode:
-			b = n.BranchNode
-		case *parse.RangeNode:
-			b = n.BranchNode
-		case *parse.WithNode:
-			b = n.BranchNode
-		}
-		countSteps(b.List)
-		countSteps(b.ElseList)
-	}
-	list.Nodes = slices.Insert(list.Nodes, 0, parse.Node(&parse.TextNode{NodeType: parse.NodeText}))
 }
