@@ -41,14 +41,17 @@ func (t Task) placeholder(name string, on Node) (string, bool) {
 	return "", false
 }
 
-// expand returns the result of a text's template, or else the text with its placeholders replaced.
-func (t Task) expand(text string, on Node) string {
-	if t.Spec.Templates {
-		if result, ok := t.render(text, on); ok {
-			return result
+// expander returns a function that gives the result of a text's template, or else the text with its placeholders
+// replaced.
+func (t Task) expander(on Node, w *templateWork) func(string) string {
+	return func(text string) string {
+		if t.Spec.Templates {
+			if result, ok := t.render(text, on, w); ok {
+				return result
+			}
 		}
+		return t.replace(text, on)
 	}
-	return t.replace(text, on)
 }
 
 func (t Task) replace(text string, on Node) string {
@@ -74,7 +77,7 @@ func (m Mount) HasPlaceholder() bool { return hasPlaceholder(m.Source) }
 
 // Sample returns the mount as some task of a service could get it.
 func (m Mount) Sample() Mount {
-	if isTemplate(m.Source) { // it may depend on the service's labels
+	if isTemplate(m.Source, new(templateWork)) { // it may depend on the service's labels
 		m.Source = map[MountType]string{MountBind: "/"}[m.Type] + "sample"
 	}
 	return ServiceSpec{Name: "sample", Task: TaskSpec{Mounts: []Mount{m}}}.sampleTask().Mounts[0]
@@ -99,8 +102,8 @@ func (t TaskSpec) mapTexts(f func(string) string) TaskSpec {
 	for i, e := range t.Env {
 		t.Env[i] = f(e)
 	}
-	for name, value := range t.Labels {
-		t.Labels[name] = f(value)
+	for _, name := range slices.Sorted(maps.Keys(t.Labels)) { // f may reach a limit
+		t.Labels[name] = f(t.Labels[name])
 	}
 	t.Mounts = mapMounts(t.Mounts, f)
 	return t
@@ -121,23 +124,25 @@ func mapMounts(all []Mount, f func(string) string) []Mount {
 
 // mountsOn returns the task's mounts with the placeholders replaced. A node describes itself, so its values are
 // restricted to the characters of a name.
-func (t Task) mountsOn(n Node) []Mount {
+func (t Task) mountsOn(n Node, w *templateWork) []Mount {
 	for _, text := range []*string{&n.Description.Hostname, &n.Description.OS, &n.Description.Arch} {
 		*text = FitHostname(*text)
 	}
-	return mapMounts(t.Spec.Mounts, func(text string) string { return t.expand(text, n) })
+	return mapMounts(t.Spec.Mounts, t.expander(n, w))
 }
 
 // HostnameOn returns the hostname of the task's spec, with the placeholders replaced for its node.
-func (t Task) HostnameOn(n Node) string { return FitHostname(t.expand(t.Spec.Hostname, n)) }
+func (t Task) HostnameOn(n Node) string {
+	return FitHostname(t.expander(n, new(templateWork))(t.Spec.Hostname))
+}
 
 // SpecOn returns the task's spec with all placeholders replaced for its node.
 func (t Task) SpecOn(n Node) TaskSpec {
 	if !t.Spec.HasPlaceholders() {
 		return t.Spec
 	}
-	s := t.Spec.mapTexts(func(text string) string { return t.expand(text, n) })
-	s.Hostname, s.Mounts = FitHostname(s.Hostname), t.mountsOn(n)
+	s := t.Spec.mapTexts(t.expander(n, new(templateWork)))
+	s.Hostname, s.Mounts = FitHostname(s.Hostname), t.mountsOn(n, new(templateWork))
 	return s
 }
 
@@ -166,6 +171,6 @@ func (s ServiceSpec) sample() (Task, Node) {
 // sampleTask returns the spec with a hostname and mounts that a task could get, before FitHostname.
 func (s ServiceSpec) sampleTask() TaskSpec {
 	t, n := s.sample()
-	t.Spec.Hostname, t.Spec.Mounts = t.expand(s.Task.Hostname, n), t.mountsOn(n)
+	t.Spec.Hostname, t.Spec.Mounts = t.expander(n, nil)(s.Task.Hostname), t.mountsOn(n, nil)
 	return t.Spec
 }

@@ -31,7 +31,7 @@ func FuzzPlaceholders(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		task := Task{Slot: 1, Spec: TaskSpec{Hostname: text}}
-		if got := task.expand(text, Node{}); got != text && !strings.Contains(text, ".") {
+		if got := task.expander(Node{}, nil)(text); got != text && !strings.Contains(text, ".") {
 			t.Errorf("%q became %q", text, got)
 		}
 		if name := task.HostnameOn(Node{}); name != "" && checkName("host", name, 63, true) != nil {

@@ -15,7 +15,52 @@ import (
 // maxTemplateText bounds the text that a template's functions return, and by which its result is longer than itself.
 const maxTemplateText = 64 << 10
 
+// maxTemplateWork bounds the sum of these texts for all templates of one task.
+const maxTemplateWork = 256 << 10
+
+// maxTemplateSize is the size of a service's whole spec. A longer text is not parsed, because the parser is recursive.
+const maxTemplateSize = 128 << 10
+
 var errTemplateText = errors.New("the text is too long")
+
+// templateWork counts the bytes that the templates of one task have made. A nil pointer has no limit.
+type templateWork struct{ bytes int64 }
+
+func (w *templateWork) exceeded() bool { return w != nil && w.bytes > maxTemplateWork }
+
+// add counts bytes, and reports whether they are within the limit.
+func (w *templateWork) add(bytes int64) bool {
+	if w != nil {
+		w.bytes += max(bytes, 0)
+	}
+	return !w.exceeded()
+}
+
+type textFunc = func(string, ...string) (string, error)
+
+// counted returns a function of templates that counts the results of f.
+func (w *templateWork) counted(f textFunc) textFunc {
+	return func(first string, rest ...string) (string, error) {
+		result, err := f(first, rest...)
+		if !w.add(int64(max(len(first), len(result)))) {
+			return "", errTemplateText
+		}
+		return result, err
+	}
+}
+
+// CheckTemplates returns an error if the templates of a task would make too much text. Call it before Validate for a
+// spec from a request. Validate runs templates without this limit, because managers of all versions must agree on it.
+func (s ServiceSpec) CheckTemplates() error {
+	t, n := s.sample()
+	var w templateWork
+	s.Task.mapTexts(t.expander(n, &w))
+	if w.exceeded() {
+		return fmt.Errorf("the templates of service %s make more than %d KiB of text: keep large settings in a config",
+			s.Name, maxTemplateWork>>10)
+	}
+	return nil
+}
 
 type templateData struct {
 	Service struct {
@@ -42,36 +87,42 @@ func (t Task) TemplateData(on Node) any {
 
 // UsesTemplates reports whether a setting has a template that is more than a placeholder, and needs Templates.
 func (t TaskSpec) UsesTemplates() (uses bool) {
+	var w templateWork
 	t.mapTexts(func(text string) string {
-		uses = uses || isTemplate(text)
+		uses = uses || isTemplate(text, &w) || w.exceeded()
 		return text
 	})
 	return uses
 }
 
-func isTemplate(text string) bool {
+func isTemplate(text string, w *templateWork) bool {
 	if !strings.Contains(text, "{{") {
 		return false
 	}
 	t, n := ServiceSpec{Name: "sample"}.sample()
-	result, ok := t.render(text, n)
+	result, ok := t.render(text, n, w)
 	return ok && result != t.replace(text, n)
 }
 
 // render runs a template. It returns false for other text, such as a template that is meant for the task's program.
-func (t Task) render(text string, on Node) (string, bool) {
+func (t Task) render(text string, on Node, w *templateWork) (string, bool) {
 	mentions := func(s string) bool { return strings.Contains(text, s) }
 	if !mentions("{{") || !slices.ContainsFunc([]string{".Service.", ".Node.", ".Task.", `"{{`, "`{{"}, mentions) {
 		return "", false
 	}
-	functions := template.FuncMap{"join": joinTexts, "printf": formatTexts}
+	// The parser searches all declared variables for each one that is used.
+	searches := int64(strings.Count(text, ":=")) * int64(strings.Count(text, "$"))
+	if len(text) > maxTemplateSize || !w.add(searches/64) {
+		return "", false
+	}
+	functions := template.FuncMap{"join": w.counted(joinTexts), "printf": w.counted(formatTexts)}
 	parsed, err := template.New("").Funcs(functions).Parse(text)
 	if err != nil || len(parsed.Templates()) != 1 || !bounded(parsed.Root) {
 		return "", false
 	}
 	out := boundedText{most: len(text) + maxTemplateText}
 	err = parsed.Option("missingkey=zero").Execute(&out, t.TemplateData(on))
-	return out.text.String(), err == nil
+	return out.text.String(), w.add(int64(out.text.Len()-len(text))) && err == nil
 }
 
 // bounded reports whether the work for a part of a template is limited by its length.

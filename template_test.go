@@ -1,6 +1,7 @@
 package swarmnet
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -72,5 +73,24 @@ func TestDockersSpellingsOfConstraints(t *testing.T) {
 		if err != nil || stored.Validate() != nil || stored.Placement.Matcher()(n) != matches {
 			t.Errorf("%s gives %v, %v", text, c, err)
 		}
+	}
+}
+
+func TestTheTemplatesOfASpecShareALimit(t *testing.T) {
+	const label = `.Service.Labels.big`
+	s := ServiceSpec{Name: "web", Labels: map[string]string{"big": strings.Repeat("x", 60<<10)}}
+	s.Task.Templates = true
+	s.Task.Env = slices.Repeat([]string{"V={{" + label + "}}"}, 100)
+	task, n := s.sample()
+	if size := len(strings.Join(task.SpecOn(n).Env, "")); size > 300<<10 {
+		t.Errorf("the variables have %d bytes", size)
+	}
+	task.Spec.Env = []string{`V={{eq ""` + strings.Repeat(` (printf "%s" `+label+`)`, 100) + `}}`}
+	if task.SpecOn(n).Env[0] != task.Spec.Env[0] {
+		t.Error("a template holds 6 MB of arguments")
+	}
+	nested := strings.Repeat("{{if .Task.ID}}", 10000) + strings.Repeat("{{end}}", 10000)
+	if (TaskSpec{Hostname: nested}).UsesTemplates() {
+		t.Error("a text that fits into no spec is parsed")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 
@@ -55,6 +56,10 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 		return spec, status.Error(codes.InvalidArgument, err.Error())
 	}
 	// A stored spec may fail these checks. Its service can still be changed.
+	sameTexts := old != nil && reflect.DeepEqual(spec.Task, old.Task) && maps.Equal(spec.Labels, old.Labels)
+	if err := spec.CheckTemplates(); err != nil && (!sameTexts || old.CheckTemplates() == nil) {
+		return spec, status.Error(codes.InvalidArgument, err.Error())
+	}
 	if err := spec.Task.ValidateResolver(); err != nil && (old == nil || old.Task.ValidateResolver() == nil) {
 		return spec, status.Error(codes.InvalidArgument, err.Error())
 	}
