@@ -32,7 +32,7 @@ func TestTemplatesAreBounded(t *testing.T) {
 		"many texts":     {big + `{{range 80}}{{$t := print $s}}{{end}}`, text},
 		"comparisons":    {big + `{{range 20000}}{{if eq $s $s}}{{end}}{{end}}`, endless},
 		"piped key":      {big + `{{range 20000}}{{$s | index $.Service.Labels}}{{end}}`, endless},
-		"long body":      {`{{range 200}}{{range 200}}{{$a := or` + strings.Repeat(" 1", 999) + `}}{{end}}{{end}}`, endless},
+		"long body":      {`{{range 40000}}{{$a := or` + strings.Repeat(" 1", 999) + `}}{{end}}`, endless},
 		"recursion":      {`{{define "a"}}{{template "a"}}{{end}}{{template "a"}}`, deep},
 		"nested loops":   {nest(1000, "{{range 1}}"), deep},
 		"nested blocks":  {nest(21000, "{{if 1}}"), many},
@@ -42,7 +42,8 @@ func TestTemplatesAreBounded(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		_, err := result(swarmnet.KindConfig, c.text)
 		runtime.ReadMemStats(&after)
-		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; !strings.Contains(fmt.Sprint(err), c.want) || mib > 256 {
+		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
+		if !strings.Contains(fmt.Sprint(err), c.want) || mib > 256 {
 			t.Errorf("%s: got %v after allocating %d MiB, want %q", name, err, mib, c.want)
 		}
 	}
