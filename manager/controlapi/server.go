@@ -7,6 +7,7 @@ package controlapi
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -56,6 +57,8 @@ type Server struct {
 	kept   keptStates
 	budget budget
 	newer  func(protoreflect.FieldDescriptor) bool // isNewer, except in tests
+	// writing is held for reading by each write that has a reservation of the budget.
+	writing sync.RWMutex
 }
 
 func New(b Backend) *Server { return &Server{b: b, newer: isNewer} }
@@ -64,7 +67,7 @@ func New(b Backend) *Server { return &Server{b: b, newer: isNewer} }
 // results are dropped.
 func (s *Server) write(ctx context.Context, cmd state.Command, further ...state.Command,
 ) (*state.State, state.Result, error) {
-	done, err := s.budget.reserve(s.b.View, cmd)
+	done, err := s.reserve(cmd)
 	if err != nil {
 		return nil, state.Result{}, err
 	}
@@ -74,6 +77,23 @@ func (s *Server) write(ctx context.Context, cmd state.Command, further ...state.
 		return nil, state.Result{}, err
 	}
 	return s.b.View(), results[0], Rejection(results[0])
+}
+
+// reserve reserves the budget for a command. A concurrent write counts twice between its application and its end, so a
+// refusal is only final if no other write is under way.
+func (s *Server) reserve(cmd state.Command) (done func(), err error) {
+	for _, lock := range []sync.Locker{s.writing.RLocker(), &s.writing} {
+		lock.Lock()
+		var release func()
+		if release, err = s.budget.reserve(s.b.View, cmd); err == nil {
+			return func() {
+				release()
+				lock.Unlock()
+			}, nil
+		}
+		lock.Unlock()
+	}
+	return nil, err
 }
 
 // edit is a command that is computed from the current state of an object.
