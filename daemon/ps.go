@@ -2,13 +2,18 @@ package daemon
 
 import (
 	"context"
+	"fmt"
+	"math"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -42,19 +47,44 @@ func (s *localServer) ListSandboxes(ctx context.Context, req *pb.ListSandboxesRe
 	if err != nil {
 		return nil, err
 	}
-	resp := &pb.ListSandboxesResponse{}
+	var all []swarmnet.Sandbox
 	for _, sb := range a.Sandboxes() {
 		if req.GetAll() || sb.Active() {
-			resp.Sandboxes = append(resp.Sandboxes, sandboxToProto(sb.Sandbox))
+			all = append(all, sb.Sandbox)
 		}
 	}
 	assigned := a.Assigned()
 	for _, sb := range a.Tasks() {
 		if req.GetAll() || sb.State == swarmnet.SandboxRunning {
-			resp.Sandboxes = append(resp.Sandboxes, withServiceID(assigned, sb))
+			all = append(all, sb)
 		}
 	}
-	return resp, nil
+	return sandboxPage(assigned, all, req), nil
+}
+
+// sandboxPage returns the page that a request asks for. A token is a position in the order, so it stays valid while
+// sandboxes come and go.
+func sandboxPage(assigned swarmnet.AssignmentSet, all []swarmnet.Sandbox, req *pb.ListSandboxesRequest,
+) *pb.ListSandboxesResponse {
+	position := func(sb swarmnet.Sandbox) string {
+		return fmt.Sprintf("%019d %s %s", math.MaxInt64-max(sb.Meta.CreatedAt.UnixNano(), 0), sb.Spec.Name, sb.ID)
+	}
+	size := int(req.GetPageSize())
+	if size > 0 {
+		all = slices.DeleteFunc(all, func(sb swarmnet.Sandbox) bool { return position(sb) < req.GetPageToken() })
+		ordered.SortBy(all, position)
+	}
+	page, room := &pb.ListSandboxesResponse{}, 2<<20 // bytes
+	for i, sb := range all {
+		if size > 0 && (i == size || room <= 0) {
+			page.NextPageToken = position(sb)
+			break
+		}
+		m := withServiceID(assigned, sb)
+		page.Sandboxes = append(page.Sandboxes, m)
+		room -= proto.Size(m)
+	}
+	return page
 }
 
 func (s *localServer) GetSandbox(ctx context.Context, req *pb.ObjectRef) (*pb.Sandbox, error) {

@@ -33,12 +33,15 @@ func reference(files *protoregistry.Files) string {
 		for _, m := range publicMethods(s) {
 			used.add(m.Input())
 			used.add(m.Output())
-			response := link(m.Output())
+			request, response := link(m.Input()), link(m.Output())
+			if m.IsStreamingClient() {
+				request = "stream of " + request
+			}
 			if m.IsStreamingServer() {
 				response = "stream of " + response
 			}
 			fmt.Fprintf(&out, "| **%s** %s | %s | %s |\n", m.Name(), line(strings.TrimPrefix(comment(m), string(m.Name())+" ")),
-				link(m.Input()), response)
+				request, response)
 		}
 	}
 

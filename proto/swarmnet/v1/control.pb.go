@@ -2231,6 +2231,277 @@ func (*RemoveServiceResponse) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
+type CheckChangesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The request of one call. It refers to objects of earlier calls by their names.
+	//
+	// Types that are valid to be assigned to Call:
+	//
+	//	*CheckChangesRequest_CreateNetwork
+	//	*CheckChangesRequest_UpdateNetwork
+	//	*CheckChangesRequest_PutSecret
+	//	*CheckChangesRequest_CreateService
+	//	*CheckChangesRequest_UpdateService
+	//	*CheckChangesRequest_SetServiceLogin
+	//	*CheckChangesRequest_RemoveService
+	Call          isCheckChangesRequest_Call `protobuf_oneof:"call"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckChangesRequest) Reset() {
+	*x = CheckChangesRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckChangesRequest) ProtoMessage() {}
+
+func (x *CheckChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckChangesRequest.ProtoReflect.Descriptor instead.
+func (*CheckChangesRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *CheckChangesRequest) GetCall() isCheckChangesRequest_Call {
+	if x != nil {
+		return x.Call
+	}
+	return nil
+}
+
+func (x *CheckChangesRequest) GetCreateNetwork() *CreateNetworkRequest {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_CreateNetwork); ok {
+			return x.CreateNetwork
+		}
+	}
+	return nil
+}
+
+func (x *CheckChangesRequest) GetUpdateNetwork() *UpdateNetworkRequest {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_UpdateNetwork); ok {
+			return x.UpdateNetwork
+		}
+	}
+	return nil
+}
+
+func (x *CheckChangesRequest) GetPutSecret() *PutSecretRequest {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_PutSecret); ok {
+			return x.PutSecret
+		}
+	}
+	return nil
+}
+
+func (x *CheckChangesRequest) GetCreateService() *CreateServiceRequest {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_CreateService); ok {
+			return x.CreateService
+		}
+	}
+	return nil
+}
+
+func (x *CheckChangesRequest) GetUpdateService() *UpdateServiceRequest {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_UpdateService); ok {
+			return x.UpdateService
+		}
+	}
+	return nil
+}
+
+func (x *CheckChangesRequest) GetSetServiceLogin() *SetServiceLoginRequest {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_SetServiceLogin); ok {
+			return x.SetServiceLogin
+		}
+	}
+	return nil
+}
+
+func (x *CheckChangesRequest) GetRemoveService() *ObjectRef {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_RemoveService); ok {
+			return x.RemoveService
+		}
+	}
+	return nil
+}
+
+type isCheckChangesRequest_Call interface {
+	isCheckChangesRequest_Call()
+}
+
+type CheckChangesRequest_CreateNetwork struct {
+	// A call of CreateNetwork.
+	CreateNetwork *CreateNetworkRequest `protobuf:"bytes,1,opt,name=create_network,json=createNetwork,proto3,oneof"`
+}
+
+type CheckChangesRequest_UpdateNetwork struct {
+	// A call of UpdateNetwork.
+	UpdateNetwork *UpdateNetworkRequest `protobuf:"bytes,2,opt,name=update_network,json=updateNetwork,proto3,oneof"`
+}
+
+type CheckChangesRequest_PutSecret struct {
+	// A call of PutSecret.
+	PutSecret *PutSecretRequest `protobuf:"bytes,3,opt,name=put_secret,json=putSecret,proto3,oneof"`
+}
+
+type CheckChangesRequest_CreateService struct {
+	// A call of CreateService.
+	CreateService *CreateServiceRequest `protobuf:"bytes,4,opt,name=create_service,json=createService,proto3,oneof"`
+}
+
+type CheckChangesRequest_UpdateService struct {
+	// A call of UpdateService.
+	UpdateService *UpdateServiceRequest `protobuf:"bytes,5,opt,name=update_service,json=updateService,proto3,oneof"`
+}
+
+type CheckChangesRequest_SetServiceLogin struct {
+	// A call of SetServiceLogin.
+	SetServiceLogin *SetServiceLoginRequest `protobuf:"bytes,6,opt,name=set_service_login,json=setServiceLogin,proto3,oneof"`
+}
+
+type CheckChangesRequest_RemoveService struct {
+	// A call of RemoveService.
+	RemoveService *ObjectRef `protobuf:"bytes,7,opt,name=remove_service,json=removeService,proto3,oneof"`
+}
+
+func (*CheckChangesRequest_CreateNetwork) isCheckChangesRequest_Call() {}
+
+func (*CheckChangesRequest_UpdateNetwork) isCheckChangesRequest_Call() {}
+
+func (*CheckChangesRequest_PutSecret) isCheckChangesRequest_Call() {}
+
+func (*CheckChangesRequest_CreateService) isCheckChangesRequest_Call() {}
+
+func (*CheckChangesRequest_UpdateService) isCheckChangesRequest_Call() {}
+
+func (*CheckChangesRequest_SetServiceLogin) isCheckChangesRequest_Call() {}
+
+func (*CheckChangesRequest_RemoveService) isCheckChangesRequest_Call() {}
+
+type CheckChangesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The refused calls in order. The check ends after 100 of them.
+	Refused       []*RefusedCall `protobuf:"bytes,1,rep,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckChangesResponse) Reset() {
+	*x = CheckChangesResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckChangesResponse) ProtoMessage() {}
+
+func (x *CheckChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckChangesResponse.ProtoReflect.Descriptor instead.
+func (*CheckChangesResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *CheckChangesResponse) GetRefused() []*RefusedCall {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+// RefusedCall is a call that would fail.
+type RefusedCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Position of the call in the stream, from 0.
+	Index uint32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	// Message of its error.
+	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedCall) Reset() {
+	*x = RefusedCall{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedCall) ProtoMessage() {}
+
+func (x *RefusedCall) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedCall.ProtoReflect.Descriptor instead.
+func (*RefusedCall) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *RefusedCall) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RefusedCall) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 type ServiceLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reference to the service. Empty: the service of the task.
@@ -2249,7 +2520,7 @@ type ServiceLogsRequest struct {
 
 func (x *ServiceLogsRequest) Reset() {
 	*x = ServiceLogsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2261,7 +2532,7 @@ func (x *ServiceLogsRequest) String() string {
 func (*ServiceLogsRequest) ProtoMessage() {}
 
 func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2274,7 +2545,7 @@ func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ServiceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ServiceLogsRequest) GetService() string {
@@ -2337,7 +2608,7 @@ type ServiceLogLine struct {
 
 func (x *ServiceLogLine) Reset() {
 	*x = ServiceLogLine{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2349,7 +2620,7 @@ func (x *ServiceLogLine) String() string {
 func (*ServiceLogLine) ProtoMessage() {}
 
 func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2362,7 +2633,7 @@ func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogLine.ProtoReflect.Descriptor instead.
 func (*ServiceLogLine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ServiceLogLine) GetTask() string {
@@ -2449,7 +2720,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2732,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2745,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListTasksRequest) GetService() string {
@@ -2556,7 +2827,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2839,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2852,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2627,7 +2898,7 @@ type ListEndpointsRequest struct {
 
 func (x *ListEndpointsRequest) Reset() {
 	*x = ListEndpointsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2910,7 @@ func (x *ListEndpointsRequest) String() string {
 func (*ListEndpointsRequest) ProtoMessage() {}
 
 func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2923,7 @@ func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsRequest.ProtoReflect.Descriptor instead.
 func (*ListEndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListEndpointsRequest) GetNetwork() string {
@@ -2690,7 +2961,7 @@ type ListEndpointsResponse struct {
 
 func (x *ListEndpointsResponse) Reset() {
 	*x = ListEndpointsResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2702,7 +2973,7 @@ func (x *ListEndpointsResponse) String() string {
 func (*ListEndpointsResponse) ProtoMessage() {}
 
 func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2715,7 +2986,7 @@ func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsResponse.ProtoReflect.Descriptor instead.
 func (*ListEndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListEndpointsResponse) GetEndpoints() []*Endpoint {
@@ -2762,7 +3033,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2774,7 +3045,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2787,7 +3058,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EventsRequest) GetSince() uint64 {
@@ -2870,7 +3141,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2882,7 +3153,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2895,7 +3166,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Event) GetRevision() uint64 {
@@ -3113,7 +3384,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3125,7 +3396,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3138,7 +3409,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FieldChange) GetField() string {
@@ -3311,7 +3582,22 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x12WaitServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x17\n" +
-	"\x15RemoveServiceResponse\"\xa0\x01\n" +
+	"\x15RemoveServiceResponse\"\xa1\x04\n" +
+	"\x13CheckChangesRequest\x12J\n" +
+	"\x0ecreate_network\x18\x01 \x01(\v2!.swarmnet.v1.CreateNetworkRequestH\x00R\rcreateNetwork\x12J\n" +
+	"\x0eupdate_network\x18\x02 \x01(\v2!.swarmnet.v1.UpdateNetworkRequestH\x00R\rupdateNetwork\x12>\n" +
+	"\n" +
+	"put_secret\x18\x03 \x01(\v2\x1d.swarmnet.v1.PutSecretRequestH\x00R\tputSecret\x12J\n" +
+	"\x0ecreate_service\x18\x04 \x01(\v2!.swarmnet.v1.CreateServiceRequestH\x00R\rcreateService\x12J\n" +
+	"\x0eupdate_service\x18\x05 \x01(\v2!.swarmnet.v1.UpdateServiceRequestH\x00R\rupdateService\x12Q\n" +
+	"\x11set_service_login\x18\x06 \x01(\v2#.swarmnet.v1.SetServiceLoginRequestH\x00R\x0fsetServiceLogin\x12?\n" +
+	"\x0eremove_service\x18\a \x01(\v2\x16.swarmnet.v1.ObjectRefH\x00R\rremoveServiceB\x06\n" +
+	"\x04call\"J\n" +
+	"\x14CheckChangesResponse\x122\n" +
+	"\arefused\x18\x01 \x03(\v2\x18.swarmnet.v1.RefusedCallR\arefused\"=\n" +
+	"\vRefusedCall\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\rR\x05index\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xa0\x01\n" +
 	"\x12ServiceLogsRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04task\x18\x02 \x01(\tR\x04task\x12\x16\n" +
@@ -3384,7 +3670,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\xf1\x1b\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\xd3\x1c\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -3427,7 +3713,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vListSecrets\x12\x1f.swarmnet.v1.ListSecretsRequest\x1a .swarmnet.v1.ListSecretsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12J\n" +
 	"\tGetSecret\x12\x1d.swarmnet.v1.GetSecretRequest\x1a\x13.swarmnet.v1.Secret\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
 	"\fRemoveSecret\x12 .swarmnet.v1.RemoveSecretRequest\x1a!.swarmnet.v1.RemoveSecretResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12g\n" +
-	"\x0fSetServiceLogin\x12#.swarmnet.v1.SetServiceLoginRequest\x1a$.swarmnet.v1.SetServiceLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
+	"\x0fSetServiceLogin\x12#.swarmnet.v1.SetServiceLoginRequest\x1a$.swarmnet.v1.SetServiceLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12`\n" +
+	"\fCheckChanges\x12 .swarmnet.v1.CheckChangesRequest\x1a!.swarmnet.v1.CheckChangesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02(\x01\x12X\n" +
 	"\vServiceLogs\x12\x1f.swarmnet.v1.ServiceLogsRequest\x1a\x1b.swarmnet.v1.ServiceLogLine\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01\x12U\n" +
 	"\tListTasks\x12\x1d.swarmnet.v1.ListTasksRequest\x1a\x1e.swarmnet.v1.ListTasksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12a\n" +
 	"\rListEndpoints\x12!.swarmnet.v1.ListEndpointsRequest\x1a\".swarmnet.v1.ListEndpointsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
@@ -3445,7 +3732,7 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ObjectRef)(nil),                     // 0: swarmnet.v1.ObjectRef
 	(*ReleaseSlotRequest)(nil),            // 1: swarmnet.v1.ReleaseSlotRequest
@@ -3485,192 +3772,205 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ListServicesResponse)(nil),          // 35: swarmnet.v1.ListServicesResponse
 	(*WaitServiceRequest)(nil),            // 36: swarmnet.v1.WaitServiceRequest
 	(*RemoveServiceResponse)(nil),         // 37: swarmnet.v1.RemoveServiceResponse
-	(*ServiceLogsRequest)(nil),            // 38: swarmnet.v1.ServiceLogsRequest
-	(*ServiceLogLine)(nil),                // 39: swarmnet.v1.ServiceLogLine
-	(*ListTasksRequest)(nil),              // 40: swarmnet.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),             // 41: swarmnet.v1.ListTasksResponse
-	(*ListEndpointsRequest)(nil),          // 42: swarmnet.v1.ListEndpointsRequest
-	(*ListEndpointsResponse)(nil),         // 43: swarmnet.v1.ListEndpointsResponse
-	(*EventsRequest)(nil),                 // 44: swarmnet.v1.EventsRequest
-	(*Event)(nil),                         // 45: swarmnet.v1.Event
-	(*FieldChange)(nil),                   // 46: swarmnet.v1.FieldChange
-	nil,                                   // 47: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*Service)(nil),                       // 48: swarmnet.v1.Service
-	(*ClusterSpec)(nil),                   // 49: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),         // 50: google.protobuf.FieldMask
-	(Role)(0),                             // 51: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),           // 52: google.protobuf.Duration
-	(*LimitedToken)(nil),                  // 53: swarmnet.v1.LimitedToken
-	(Availability)(0),                     // 54: swarmnet.v1.Availability
-	(NodeState)(0),                        // 55: swarmnet.v1.NodeState
-	(*Node)(nil),                          // 56: swarmnet.v1.Node
-	(*NodeSpec)(nil),                      // 57: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),                   // 58: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                       // 59: swarmnet.v1.Network
-	(*IPAMConfig)(nil),                    // 60: swarmnet.v1.IPAMConfig
-	(*Prefix)(nil),                        // 61: swarmnet.v1.Prefix
-	(*FloatingSpec)(nil),                  // 62: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),               // 63: swarmnet.v1.FloatingAddress
-	(*ServiceSpec)(nil),                   // 64: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),                 // 65: swarmnet.v1.RegistryLogin
-	(ServiceMode)(0),                      // 66: swarmnet.v1.ServiceMode
-	(*timestamppb.Timestamp)(nil),         // 67: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 68: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 69: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 70: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 71: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 72: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 73: swarmnet.v1.Origin
-	(*PutSecretRequest)(nil),              // 74: swarmnet.v1.PutSecretRequest
-	(*ListSecretsRequest)(nil),            // 75: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 76: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 77: swarmnet.v1.RemoveSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 78: swarmnet.v1.SetServiceLoginRequest
-	(*NodeDiff)(nil),                      // 79: swarmnet.v1.NodeDiff
-	(*PutSecretResponse)(nil),             // 80: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 81: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 82: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 83: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 84: swarmnet.v1.SetServiceLoginResponse
+	(*CheckChangesRequest)(nil),           // 38: swarmnet.v1.CheckChangesRequest
+	(*CheckChangesResponse)(nil),          // 39: swarmnet.v1.CheckChangesResponse
+	(*RefusedCall)(nil),                   // 40: swarmnet.v1.RefusedCall
+	(*ServiceLogsRequest)(nil),            // 41: swarmnet.v1.ServiceLogsRequest
+	(*ServiceLogLine)(nil),                // 42: swarmnet.v1.ServiceLogLine
+	(*ListTasksRequest)(nil),              // 43: swarmnet.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),             // 44: swarmnet.v1.ListTasksResponse
+	(*ListEndpointsRequest)(nil),          // 45: swarmnet.v1.ListEndpointsRequest
+	(*ListEndpointsResponse)(nil),         // 46: swarmnet.v1.ListEndpointsResponse
+	(*EventsRequest)(nil),                 // 47: swarmnet.v1.EventsRequest
+	(*Event)(nil),                         // 48: swarmnet.v1.Event
+	(*FieldChange)(nil),                   // 49: swarmnet.v1.FieldChange
+	nil,                                   // 50: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                       // 51: swarmnet.v1.Service
+	(*ClusterSpec)(nil),                   // 52: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),         // 53: google.protobuf.FieldMask
+	(Role)(0),                             // 54: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),           // 55: google.protobuf.Duration
+	(*LimitedToken)(nil),                  // 56: swarmnet.v1.LimitedToken
+	(Availability)(0),                     // 57: swarmnet.v1.Availability
+	(NodeState)(0),                        // 58: swarmnet.v1.NodeState
+	(*Node)(nil),                          // 59: swarmnet.v1.Node
+	(*NodeSpec)(nil),                      // 60: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),                   // 61: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                       // 62: swarmnet.v1.Network
+	(*IPAMConfig)(nil),                    // 63: swarmnet.v1.IPAMConfig
+	(*Prefix)(nil),                        // 64: swarmnet.v1.Prefix
+	(*FloatingSpec)(nil),                  // 65: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 66: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 67: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 68: swarmnet.v1.RegistryLogin
+	(ServiceMode)(0),                      // 69: swarmnet.v1.ServiceMode
+	(*PutSecretRequest)(nil),              // 70: swarmnet.v1.PutSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 71: swarmnet.v1.SetServiceLoginRequest
+	(*timestamppb.Timestamp)(nil),         // 72: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 73: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 74: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 75: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 76: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 77: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 78: swarmnet.v1.Origin
+	(*ListSecretsRequest)(nil),            // 79: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 80: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 81: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 82: swarmnet.v1.NodeDiff
+	(*PutSecretResponse)(nil),             // 83: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 84: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 85: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 86: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 87: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
-	4,  // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
-	48, // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
-	49, // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	50, // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	51, // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	52, // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	53, // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	53, // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	47, // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	51, // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	51, // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	54, // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	55, // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	56, // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
-	15, // 14: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	57, // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	50, // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	58, // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	59, // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	23, // 19: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
-	60, // 20: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
-	61, // 21: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
-	62, // 22: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	63, // 23: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	62, // 24: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	50, // 25: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	64, // 26: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	65, // 27: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	64, // 28: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	50, // 29: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	66, // 30: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	48, // 31: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	52, // 32: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	67, // 33: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	67, // 34: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	68, // 35: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	69, // 36: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	70, // 37: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	71, // 38: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	71, // 39: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	67, // 40: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	67, // 41: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	67, // 42: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	72, // 43: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	56, // 44: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	59, // 45: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	48, // 46: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	70, // 47: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	71, // 48: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	63, // 49: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	73, // 50: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	46, // 51: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	5,  // 52: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	6,  // 53: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	7,  // 54: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	9,  // 55: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,  // 56: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	12, // 57: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	14, // 58: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,  // 59: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	17, // 60: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	18, // 61: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,  // 62: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	20, // 63: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	21, // 64: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,  // 65: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	24, // 66: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,  // 67: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	32, // 68: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	33, // 69: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,  // 70: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	2,  // 71: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,  // 72: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	34, // 73: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,  // 74: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	36, // 75: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,  // 76: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	26, // 77: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	27, // 78: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,  // 79: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	29, // 80: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	30, // 81: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,  // 82: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	74, // 83: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	75, // 84: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	76, // 85: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	77, // 86: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	78, // 87: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	38, // 88: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	40, // 89: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	42, // 90: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	44, // 91: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	72, // 92: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	72, // 93: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	8,  // 94: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	10, // 95: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	11, // 96: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	13, // 97: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	16, // 98: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	56, // 99: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	56, // 100: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	19, // 101: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	79, // 102: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	59, // 103: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	22, // 104: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	59, // 105: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	59, // 106: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	25, // 107: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	48, // 108: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	48, // 109: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	48, // 110: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	3,  // 111: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	48, // 112: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	35, // 113: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	48, // 114: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	48, // 115: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	37, // 116: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	63, // 117: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	28, // 118: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	63, // 119: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	63, // 120: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	63, // 121: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	31, // 122: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	80, // 123: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	81, // 124: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	82, // 125: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	83, // 126: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	84, // 127: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	39, // 128: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	41, // 129: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	43, // 130: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	45, // 131: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	92, // [92:132] is the sub-list for method output_type
-	52, // [52:92] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	4,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
+	51,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	52,  // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	53,  // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	54,  // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	55,  // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	56,  // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	56,  // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	50,  // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	54,  // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	54,  // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	57,  // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	58,  // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	59,  // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	15,  // 14: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
+	60,  // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	53,  // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	61,  // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	62,  // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	23,  // 19: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
+	63,  // 20: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
+	64,  // 21: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
+	65,  // 22: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	66,  // 23: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	65,  // 24: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	53,  // 25: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	67,  // 26: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	68,  // 27: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	67,  // 28: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	53,  // 29: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	69,  // 30: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	51,  // 31: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	55,  // 32: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	20,  // 33: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
+	24,  // 34: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
+	70,  // 35: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	32,  // 36: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
+	33,  // 37: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
+	71,  // 38: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	0,   // 39: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
+	40,  // 40: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
+	72,  // 41: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	72,  // 42: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	73,  // 43: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	74,  // 44: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	75,  // 45: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	76,  // 46: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	76,  // 47: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	72,  // 48: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	72,  // 49: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	72,  // 50: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	77,  // 51: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	59,  // 52: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	62,  // 53: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	51,  // 54: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	75,  // 55: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	76,  // 56: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	66,  // 57: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	78,  // 58: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	49,  // 59: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	5,   // 60: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	6,   // 61: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	7,   // 62: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	9,   // 63: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 64: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	12,  // 65: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	14,  // 66: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 67: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	17,  // 68: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	18,  // 69: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 70: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	20,  // 71: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	21,  // 72: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 73: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	24,  // 74: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 75: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	32,  // 76: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	33,  // 77: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,   // 78: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	2,   // 79: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 80: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	34,  // 81: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 82: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 83: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 84: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	26,  // 85: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	27,  // 86: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 87: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	29,  // 88: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	30,  // 89: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 90: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	70,  // 91: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	79,  // 92: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	80,  // 93: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	81,  // 94: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	71,  // 95: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	38,  // 96: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	41,  // 97: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	43,  // 98: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	45,  // 99: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	47,  // 100: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	77,  // 101: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	77,  // 102: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	8,   // 103: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	10,  // 104: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	11,  // 105: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	13,  // 106: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	16,  // 107: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	59,  // 108: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	59,  // 109: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	19,  // 110: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	82,  // 111: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	62,  // 112: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	22,  // 113: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	62,  // 114: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	62,  // 115: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	25,  // 116: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	51,  // 117: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	51,  // 118: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	51,  // 119: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	3,   // 120: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	51,  // 121: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	35,  // 122: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	51,  // 123: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	51,  // 124: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	37,  // 125: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	66,  // 126: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	28,  // 127: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	66,  // 128: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	66,  // 129: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	66,  // 130: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	31,  // 131: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	83,  // 132: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	84,  // 133: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	85,  // 134: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	86,  // 135: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	87,  // 136: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	39,  // 137: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	42,  // 138: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	44,  // 139: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	46,  // 140: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	48,  // 141: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	101, // [101:142] is the sub-list for method output_type
+	60,  // [60:101] is the sub-list for method input_type
+	60,  // [60:60] is the sub-list for extension type_name
+	60,  // [60:60] is the sub-list for extension extendee
+	0,   // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -3681,7 +3981,16 @@ func file_swarmnet_v1_control_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
-	file_swarmnet_v1_control_proto_msgTypes[45].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[38].OneofWrappers = []any{
+		(*CheckChangesRequest_CreateNetwork)(nil),
+		(*CheckChangesRequest_UpdateNetwork)(nil),
+		(*CheckChangesRequest_PutSecret)(nil),
+		(*CheckChangesRequest_CreateService)(nil),
+		(*CheckChangesRequest_UpdateService)(nil),
+		(*CheckChangesRequest_SetServiceLogin)(nil),
+		(*CheckChangesRequest_RemoveService)(nil),
+	}
+	file_swarmnet_v1_control_proto_msgTypes[48].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),
 		(*Event_Network)(nil),
@@ -3696,7 +4005,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   48,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -55,6 +55,7 @@ const (
 	Control_GetSecret_FullMethodName             = "/swarmnet.v1.Control/GetSecret"
 	Control_RemoveSecret_FullMethodName          = "/swarmnet.v1.Control/RemoveSecret"
 	Control_SetServiceLogin_FullMethodName       = "/swarmnet.v1.Control/SetServiceLogin"
+	Control_CheckChanges_FullMethodName          = "/swarmnet.v1.Control/CheckChanges"
 	Control_ServiceLogs_FullMethodName           = "/swarmnet.v1.Control/ServiceLogs"
 	Control_ListTasks_FullMethodName             = "/swarmnet.v1.Control/ListTasks"
 	Control_ListEndpoints_FullMethodName         = "/swarmnet.v1.Control/ListEndpoints"
@@ -182,6 +183,9 @@ type ControlClient interface {
 	// SetServiceLogin stores a login for the nodes of a service, until that is removed. It replaces no task. It needs
 	// feature level 4.
 	SetServiceLogin(ctx context.Context, in *SetServiceLoginRequest, opts ...grpc.CallOption) (*SetServiceLoginResponse, error)
+	// CheckChanges tries a sequence of calls on a copy of the state, and returns those that would be refused. Each call
+	// sees the results of the accepted calls before it. Nothing is changed or reserved.
+	CheckChanges(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[CheckChangesRequest, CheckChangesResponse], error)
 	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. Existing
 	// lines are ordered by time, followed ones within each task. A node that cannot be asked is left out,
 	// and a ServiceLogLine with an error says so.
@@ -563,9 +567,22 @@ func (c *controlClient) SetServiceLogin(ctx context.Context, in *SetServiceLogin
 	return out, nil
 }
 
+func (c *controlClient) CheckChanges(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[CheckChangesRequest, CheckChangesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Control_ServiceDesc.Streams[0], Control_CheckChanges_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[CheckChangesRequest, CheckChangesResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Control_CheckChangesClient = grpc.ClientStreamingClient[CheckChangesRequest, CheckChangesResponse]
+
 func (c *controlClient) ServiceLogs(ctx context.Context, in *ServiceLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ServiceLogLine], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Control_ServiceDesc.Streams[0], Control_ServiceLogs_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Control_ServiceDesc.Streams[1], Control_ServiceLogs_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -604,7 +621,7 @@ func (c *controlClient) ListEndpoints(ctx context.Context, in *ListEndpointsRequ
 
 func (c *controlClient) Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Control_ServiceDesc.Streams[1], Control_Events_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Control_ServiceDesc.Streams[2], Control_Events_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -742,6 +759,9 @@ type ControlServer interface {
 	// SetServiceLogin stores a login for the nodes of a service, until that is removed. It replaces no task. It needs
 	// feature level 4.
 	SetServiceLogin(context.Context, *SetServiceLoginRequest) (*SetServiceLoginResponse, error)
+	// CheckChanges tries a sequence of calls on a copy of the state, and returns those that would be refused. Each call
+	// sees the results of the accepted calls before it. Nothing is changed or reserved.
+	CheckChanges(grpc.ClientStreamingServer[CheckChangesRequest, CheckChangesResponse]) error
 	// ServiceLogs streams the output of the tasks of a service from their nodes, including the last ended tasks. Existing
 	// lines are ordered by time, followed ones within each task. A node that cannot be asked is left out,
 	// and a ServiceLogLine with an error says so.
@@ -870,6 +890,9 @@ func (UnimplementedControlServer) RemoveSecret(context.Context, *RemoveSecretReq
 }
 func (UnimplementedControlServer) SetServiceLogin(context.Context, *SetServiceLoginRequest) (*SetServiceLoginResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetServiceLogin not implemented")
+}
+func (UnimplementedControlServer) CheckChanges(grpc.ClientStreamingServer[CheckChangesRequest, CheckChangesResponse]) error {
+	return status.Error(codes.Unimplemented, "method CheckChanges not implemented")
 }
 func (UnimplementedControlServer) ServiceLogs(*ServiceLogsRequest, grpc.ServerStreamingServer[ServiceLogLine]) error {
 	return status.Error(codes.Unimplemented, "method ServiceLogs not implemented")
@@ -1552,6 +1575,13 @@ func _Control_SetServiceLogin_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_CheckChanges_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(ControlServer).CheckChanges(&grpc.GenericServerStream[CheckChangesRequest, CheckChangesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Control_CheckChangesServer = grpc.ClientStreamingServer[CheckChangesRequest, CheckChangesResponse]
+
 func _Control_ServiceLogs_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ServiceLogsRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -1771,6 +1801,11 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "CheckChanges",
+			Handler:       _Control_CheckChanges_Handler,
+			ClientStreams: true,
+		},
 		{
 			StreamName:    "ServiceLogs",
 			Handler:       _Control_ServiceLogs_Handler,
