@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -34,26 +35,10 @@ func (p *Plan) Deploy(ctx context.Context, to Progress) error {
 	if err := p.surplus.removeServices(ctx, p.client, to.Begin); err != nil {
 		return err
 	}
-	for _, n := range p.networks {
-		to.Begin(Change{Action: Creation, Kind: kindNetwork, Name: n.Name})
-		if _, err := p.client.CreateNetwork(ctx, n); err != nil {
-			return explained("create network "+n.Name, err)
-		}
-	}
-	for _, g := range p.growing {
-		to.Begin(g.change())
-		if _, err := p.client.ChangeSubnets(ctx, g.network, swarmnet.SubnetChange{Add: g.add}); err != nil {
-			return explained("update network "+g.network.Spec.Name, err)
-		}
-	}
-	for _, s := range p.secrets {
+	for _, s := range p.preparations(ctx, to.Note) {
 		to.Begin(s.Change)
-		stored, err := p.client.PutSecret(ctx, s.put)
-		if err != nil {
-			return explained("store "+s.Kind+" "+s.Name, err)
-		}
-		for _, other := range stored.Updated {
-			to.Note(fmt.Sprintf("service %s gets the new %s %s, too", other.GetSpec().GetName(), s.Kind, s.Name))
+		if err := s.do(p.client); err != nil {
+			return explained(s.verb+" "+s.Kind+" "+s.Name, err)
 		}
 	}
 	if err := p.deployServices(ctx, to); err != nil {
@@ -63,6 +48,41 @@ func (p *Plan) Deploy(ctx context.Context, to Progress) error {
 		to.Note("left for a later --prune: " + err.Error())
 		return nil
 	})
+}
+
+// step is a change with the function that makes it.
+type step struct {
+	Change
+	verb string // for errors
+	at   compose.Place
+	do   func(ops.Client) error
+}
+
+// preparations returns the steps for the networks, secrets and configs, which come before the services.
+func (p *Plan) preparations(ctx context.Context, note func(string)) (steps []step) {
+	for _, n := range p.networks {
+		change := Change{Action: Creation, Kind: kindNetwork, Name: n.Spec.Name}
+		steps = append(steps, step{change, "create", n.Place, func(c ops.Client) error {
+			_, err := c.CreateNetwork(ctx, n.Spec)
+			return err
+		}})
+	}
+	for _, g := range p.growing {
+		steps = append(steps, step{g.change(), "update", g.at, func(c ops.Client) error {
+			_, err := c.ChangeSubnets(ctx, g.network, swarmnet.SubnetChange{Add: g.add})
+			return err
+		}})
+	}
+	for _, s := range p.secrets {
+		steps = append(steps, step{s.Change, "store", s.at, func(c ops.Client) error {
+			stored, err := c.PutSecret(ctx, s.put)
+			for _, other := range stored.Updated {
+				note(fmt.Sprintf("service %s gets the new %s %s, too", other.GetSpec().GetName(), s.Kind, s.Name))
+			}
+			return err
+		}})
+	}
+	return steps
 }
 
 // deployment is the state of deploying all services.
@@ -116,7 +136,7 @@ func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 
 // waitsFor reports whether a need is met only when its service has converged. Otherwise it is met when that is stored.
 func (d *deployment) waitsFor(n need) bool {
-	return n.Outcome || !n.port && !d.Detach && !n.on.Spec.Mode.IsJob()
+	return n.Outcome || !n.frees && !d.Detach && !n.on.Spec.Mode.IsJob()
 }
 
 func (d *deployment) deploy(ctx context.Context, s *service) error {
@@ -163,20 +183,26 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	return err
 }
 
-// store creates or updates a service. One that is unchanged only gets its login.
 func (d *deployment) store(ctx context.Context, s *service) (ops.Change, error) {
 	d.slots <- struct{}{}
 	defer func() { <-d.slots }()
-	change := s.change()
-	if change.Action == "" {
-		err := d.client.StoreLogin(ctx, string(s.old.ID), s.Spec.Task.Container)
-		return ops.Change{Service: wire.ServiceToProto(s.old.Service)}, err
+	if change := s.change(); change.Action != "" {
+		d.Begin(change)
 	}
-	if d.Begin(change); change.Action == Creation {
-		m, err := d.client.CreateService(ctx, &s.Spec, func() error { return nil })
+	return s.store(ctx, d.client)
+}
+
+// store creates or updates a service. One that is unchanged only gets its login.
+func (s *service) store(ctx context.Context, c ops.Client) (ops.Change, error) {
+	switch s.change().Action {
+	case "":
+		err := c.StoreLogin(ctx, string(s.old.ID), s.Spec.Task.Container)
+		return ops.Change{Service: wire.ServiceToProto(s.old.Service)}, err
+	case Creation:
+		m, err := c.CreateService(ctx, new(s.Spec), func() error { return nil })
 		return ops.Change{Service: m}, err
 	}
-	return d.client.ChangeService(ctx, string(s.old.ID), func(spec *swarmnet.ServiceSpec) error {
+	return c.ChangeService(ctx, string(s.old.ID), func(spec *swarmnet.ServiceSpec) error {
 		*spec = s.Spec
 		return nil
 	})

@@ -38,7 +38,7 @@ type Plan struct {
 	cluster  objects
 	refusals compose.Problems
 
-	networks []swarmnet.NetworkSpec // to create
+	networks []compose.Network // to create
 	growing  []growth
 	secrets  []secret   // to store
 	services []*service // all of the files
@@ -57,6 +57,7 @@ type secretName struct {
 type secret struct {
 	Change
 	put ops.SecretPut
+	at  compose.Place
 }
 
 // NewPlan compares a stack with the cluster and checks it whole. It changes nothing. If the stack is refused, the error
@@ -78,7 +79,10 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 		return p, err
 	}
 	p.planServices(ctx)
-	return p, cmp.Or(ctx.Err(), p.refusals.Err())
+	if len(p.refusals) == 0 && ctx.Err() == nil {
+		err = p.check(ctx)
+	}
+	return p, cmp.Or(ctx.Err(), err, p.refusals.Err())
 }
 
 // checkLevel refuses a cluster that could store only parts of most stacks.
@@ -106,7 +110,7 @@ func (p *Plan) refuse(at compose.Place, format string, args ...any) {
 // Changes returns what a deploy would change.
 func (p *Plan) Changes() (out []Change) {
 	for _, n := range p.networks {
-		out = append(out, Change{Action: Creation, Kind: kindNetwork, Name: n.Name})
+		out = append(out, Change{Action: Creation, Kind: kindNetwork, Name: n.Spec.Name})
 	}
 	for _, g := range p.growing {
 		out = append(out, g.change())
@@ -202,7 +206,7 @@ func (p *Plan) planNetwork(n compose.Network) {
 		n.Spec.IPv6 = p.options.NeedsIPv6(n.Spec)
 	}
 	p.checkSubnets(n.Place, n.Spec.IPAM)
-	p.networks = append(p.networks, n.Spec)
+	p.networks = append(p.networks, n)
 }
 
 // otherSettings returns the fields in which a network differs from its files.
@@ -279,6 +283,6 @@ func (p *Plan) planSecret(ctx context.Context, s compose.Secret, has swarmnet.Se
 		return nil
 	}
 	put.DryRun = false
-	p.secrets = append(p.secrets, secret{change, put})
+	p.secrets = append(p.secrets, secret{change, put, s.Place})
 	return nil
 }

@@ -27,8 +27,8 @@ type service struct {
 // need is a service that must be stored before another, and perhaps have converged.
 type need struct {
 	compose.Need
-	on   *service
-	port bool // it only has to give up a published port
+	on    *service
+	frees bool // it only has to give up a published port, or a part of the memory budget
 }
 
 func (s *service) change() Change {
@@ -63,6 +63,7 @@ func (p *Plan) planServices(ctx context.Context) {
 		}
 	}
 	p.checkPorts(planned)
+	p.shrinkFirst()
 	if len(p.refusals) > 0 { // registries may be slow
 		return
 	}
@@ -186,7 +187,7 @@ func (p *Plan) checkPorts(planned map[string]*service) {
 				case h.until.follows(s, map[*service]bool{}):
 					why = "comes from service " + h.name + ", which waits for this one: free it by an earlier deploy"
 				default:
-					s.needs = append(s.needs, need{Need: compose.Need{Service: h.name}, on: h.until, port: true})
+					s.needs = append(s.needs, need{Need: compose.Need{Service: h.name}, on: h.until, frees: true})
 				}
 			}
 			if !ingress && port.Mode == swarmnet.PublishIngress {

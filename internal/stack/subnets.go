@@ -15,6 +15,7 @@ import (
 type growth struct {
 	network ops.Network
 	add     []swarmnet.IPAMConfig
+	at      compose.Place
 }
 
 func (g growth) change() Change {
@@ -28,7 +29,7 @@ func (g growth) change() Change {
 // planSubnets adds the subnets of the files that a network lacks. It removes none, because somebody may have added them
 // to a full network by hand.
 func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
-	g, name := growth{network: has}, n.Spec.Name
+	g, name := growth{network: has, at: n.Place}, n.Spec.Name
 	named := func(is6 bool) (out []swarmnet.IPAMConfig) {
 		return only(n.Spec.IPAM, func(c swarmnet.IPAMConfig) bool {
 			return c.Subnet.IsValid() && c.Subnet.Addr().Is6() == is6
@@ -65,7 +66,10 @@ func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
 
 // checkSubnets refuses subnets that overlap those of the cluster, or those that the plan has so far.
 func (p *Plan) checkSubnets(at compose.Place, wishes []swarmnet.IPAMConfig) {
-	planned := slices.Clone(p.networks)
+	var planned []swarmnet.NetworkSpec
+	for _, n := range p.networks {
+		planned = append(planned, n.Spec)
+	}
 	for _, g := range p.growing {
 		planned = append(planned, swarmnet.NetworkSpec{Name: g.network.Spec.Name, IPAM: g.add})
 	}

@@ -1,0 +1,104 @@
+package ops
+
+import (
+	"context"
+	"path"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// Check lets the managers try a sequence of operations, and changes nothing. It returns the reason why each would fail,
+// or "". An operation gets a client that records its changes, and answers them with empty messages.
+//
+// Managers of an older version refuse nothing. The same holds for the read-only role, which may not ask them.
+func (c Client) Check(ctx context.Context, operations []func(Client) error) ([]string, error) {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &recorder{conn: conn}
+	c.Dial = func(context.Context) (grpc.ClientConnInterface, error) { return r, nil }
+	reasons, operationOf := make([]string, len(operations)), map[uint32]int{}
+	for i, do := range operations {
+		if err := do(c); status.Code(err) == codes.Unavailable {
+			return nil, err
+		} else if err != nil {
+			reasons[i] = Message(err)
+		}
+		for n := len(operationOf); n < len(r.calls); n++ {
+			operationOf[uint32(n)] = i
+		}
+	}
+	answer, err := r.check(ctx)
+	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+		return reasons, nil
+	}
+	for _, refused := range answer.GetRefused() {
+		reasons[operationOf[refused.GetIndex()]] = refused.GetMessage()
+	}
+	return reasons, err
+}
+
+// recorder is a connection that passes only reads on.
+type recorder struct {
+	conn  grpc.ClientConnInterface
+	calls []*pb.CheckChangesRequest
+}
+
+func (r *recorder) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	if name := path.Base(method); strings.HasPrefix(name, "Get") || strings.HasPrefix(name, "List") || name == "Info" {
+		return r.conn.Invoke(ctx, method, in, out, opts...)
+	}
+	req := &pb.CheckChangesRequest{}
+	switch method {
+	case pb.Control_CreateNetwork_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_CreateNetwork{CreateNetwork: in.(*pb.CreateNetworkRequest)}
+	case pb.Control_UpdateNetwork_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_UpdateNetwork{UpdateNetwork: in.(*pb.UpdateNetworkRequest)}
+	case pb.Control_PutSecret_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_PutSecret{PutSecret: in.(*pb.PutSecretRequest)}
+	case pb.Control_CreateService_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_CreateService{CreateService: in.(*pb.CreateServiceRequest)}
+	case pb.Control_UpdateService_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_UpdateService{UpdateService: in.(*pb.UpdateServiceRequest)}
+	case pb.Control_SetServiceLogin_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_SetServiceLogin{SetServiceLogin: in.(*pb.SetServiceLoginRequest)}
+	case pb.Control_RemoveService_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_RemoveService{RemoveService: in.(*pb.ObjectRef)}
+	default:
+		return cannotCheck(method)
+	}
+	r.calls = append(r.calls, req)
+	return nil
+}
+
+func (r *recorder) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	return nil, cannotCheck(method)
+}
+
+func cannotCheck(method string) error {
+	return status.Errorf(codes.Internal, "a call of %s cannot be checked", method)
+}
+
+// check sends the recorded calls to the managers.
+func (r *recorder) check(ctx context.Context) (*pb.CheckChangesResponse, error) {
+	if len(r.calls) == 0 {
+		return nil, nil
+	}
+	stream, err := pb.NewControlClient(r.conn).CheckChanges(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, req := range r.calls {
+		if stream.Send(req) != nil {
+			break // CloseAndRecv returns the reason
+		}
+	}
+	return stream.CloseAndRecv()
+}

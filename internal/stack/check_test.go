@@ -1,0 +1,156 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/planner"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// cluster is the API of a manager without raft and nodes. Its memory budget is 16 MiB.
+type cluster struct {
+	controlapi.Backend
+	t      *testing.T
+	client ops.Client
+	mu     sync.Mutex
+	s      *state.State
+}
+
+func newCluster(t *testing.T, api grpc.ServiceDesc) *cluster {
+	c := &cluster{t: t, s: state.New()}
+	v := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
+	v.Spec.MemoryBudget = 16 << 20
+	c.apply(state.CreateCluster{Cluster: v}, state.RaiseLevel{Level: swarmnet.SecretLevel})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := grpc.NewServer()
+	server.RegisterService(&api, controlapi.New(c))
+	go server.Serve(l)
+	t.Cleanup(server.Stop)
+	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	c.client.Remote = errors.New("there is no node")
+	c.client.Dial = func(context.Context) (grpc.ClientConnInterface, error) { return conn, nil }
+	return c
+}
+
+func (c *cluster) Linearize(context.Context) error { return nil }
+
+func (c *cluster) View() *state.State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.s
+}
+
+func (c *cluster) Propose(_ context.Context, _ string, cmds ...state.Command) ([]state.Result, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	results := c.apply(cmds...)
+	c.apply(planner.Plan(c.s, time.Now())...)
+	return results, nil
+}
+
+func (c *cluster) apply(cmds ...state.Command) []state.Result {
+	results := make([]state.Result, len(cmds))
+	for i, cmd := range cmds {
+		c.s, results[i], _ = state.Apply(c.s, cmd, state.Meta{At: time.Now()})
+	}
+	return results
+}
+
+// plan returns the plan of a deploy with --prune. It must change nothing.
+func (c *cluster) plan(text string) (*Plan, error) {
+	c.t.Helper()
+	files := composetest.New(c.t.TempDir(), text)
+	files.Env["SMALL"], files.Env["LABEL"] = "x", strings.Repeat("x", 60<<10)
+	files.Env["LARGE"] = strings.Repeat("x", 121<<10)
+	_, s, err := files.Read()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	before := c.View()
+	p, err := NewPlan(c.t.Context(), c.client, s, Options{Prune: true, Resolve: ResolveNever})
+	if c.View() != before {
+		c.t.Error("the plan has changed the cluster")
+	}
+	return p, err
+}
+
+func (c *cluster) deploy(text string) {
+	c.t.Helper()
+	p, err := c.plan(text)
+	if err == nil {
+		quiet := func(string, string) {}
+		err = p.Deploy(c.t.Context(),
+			Progress{Detach: true, Begin: func(Change) {}, Show: quiet, End: quiet, Note: func(string) {}})
+	}
+	if err != nil {
+		c.t.Fatalf("%s: %v", text, err)
+	}
+}
+
+const (
+	// large takes more than half of the budget.
+	large = "{image: x, deploy: {replicas: 150}}"
+	// withVariable has the name of a variable as its argument.
+	withVariable = "services: {a: {image: x, x-swarmnet: {secret-env: {V: v}}}}\nsecrets: {v: {environment: %s}}"
+)
+
+func TestTheManagersCheckAStackBeforeTheFirstChange(t *testing.T) {
+	c := newCluster(t, pb.Control_ServiceDesc)
+	c.deploy("services: {old: {image: x}}")
+	const label = `"{{.Service.Labels.l}}"`
+	for _, tc := range []struct{ text, want string }{
+		{fmt.Sprintf(withVariable, "LARGE"), "stack.yml:1: services.a: secret s_v cannot be the variable V"},
+		{"services: {a: " + large + ", b: " + large + "}", "budget"},
+		{"services: {old: {image: x, deploy: {replicas: 9999}}}", "budget"},
+		{"services: {a: {image: x, networks: [m, n]}}\n" +
+			"networks: {m: &n {driver_opts: {" + swarmnet.OptionVNI + ": 5000}}, n: *n}", "stack.yml:2: networks.n: "},
+		{"services: {a: {image: x, deploy: {labels: {l: $LABEL}},\n" +
+			"  environment: {A: &t " + label + ", B: *t, C: *t, D: *t, E: *t}}}", "more than 256 KiB of text"},
+	} {
+		if _, err := c.plan(tc.text); err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s: got %v, want %q", tc.text, err, tc.want)
+		}
+	}
+}
+
+func TestTheCheckSeesTheEarlierChangesOfADeploy(t *testing.T) {
+	c := newCluster(t, pb.Control_ServiceDesc)
+	const port = "{image: x, ports: [{published: 80, target: 80, mode: host}]}"
+	const subnets = "services: {a: {image: x, networks: [n]}}\nnetworks: {n: {ipam: {config: [%s]}}}"
+	c.deploy("services: {a: " + large + ", p: " + port + "}")
+	c.deploy("services: {b: " + large + ", q: " + port + "}")
+	c.deploy("services: {a: " + large + ", b: {image: x}}")
+	c.deploy(fmt.Sprintf(withVariable, "SMALL"))
+	c.deploy(fmt.Sprintf(withVariable, "LABEL"))
+	c = newCluster(t, pb.Control_ServiceDesc)
+	c.deploy(fmt.Sprintf(subnets, "{subnet: 192.0.2.0/25}"))
+	c.deploy(fmt.Sprintf(subnets, "{subnet: 192.0.2.0/25}, {subnet: 192.0.2.128/25}"))
+}
+
+func TestOlderManagersDeployWithoutTheCheck(t *testing.T) {
+	old := pb.Control_ServiceDesc
+	old.Streams = nil
+	newCluster(t, old).deploy(fmt.Sprintf(withVariable, "SMALL"))
+}
