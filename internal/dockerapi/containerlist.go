@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -37,24 +36,24 @@ func (c *call) listContainers(api nodeAPI) error {
 	if err != nil {
 		return invalid("limit: %q is not a number", c.query("limit"))
 	}
-	all, err := c.boxes(api)
-	if err != nil {
-		return err
-	}
-	if !c.flag("all") && limit <= 0 && len(f["status"]) == 0 {
-		all = slices.DeleteFunc(all, func(b box) bool { return !b.active() })
-	}
-	v, err := c.viewOf(api, all...)
-	if err != nil {
-		return err
-	}
-	out := []container.Summary{}
-	for _, b := range all {
-		if s := v.summary(b, time.Now()); (limit <= 0 || len(out) < limit) && f.matchBox(parsed, b, s) {
-			out = append(out, s)
+	out := c.list()
+	return out.end(c.boxPages(func(page []box) error {
+		if !c.flag("all") && limit <= 0 && len(f["status"]) == 0 {
+			page = slices.DeleteFunc(page, func(b box) bool { return !b.active() })
 		}
-	}
-	return c.reply(http.StatusOK, out)
+		v, err := c.viewOf(api, page...)
+		if err != nil {
+			return err
+		}
+		for _, b := range page {
+			if s := v.summary(b, time.Now()); (limit <= 0 || out.sent < limit) && f.matchBox(parsed, b, s) {
+				if err := send(out, s); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}))
 }
 
 // parseBoxFilters checks the filters of a list. It leaves the key is-task with the value true or false.

@@ -3,7 +3,6 @@ package dockerapi
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -45,16 +44,38 @@ func (b box) mustRun() error {
 
 func noContainer(ref string) error { return fail(http.StatusNotFound, "No such container: %s", ref) }
 
-// boxes returns all containers, the newest first.
-func (c *call) boxes(api nodeAPI) ([]box, error) {
-	r, err := api.ListSandboxes(c.ctx, &pb.ListSandboxesRequest{All: true})
-	out := make([]box, len(r.GetSandboxes()))
-	for i, m := range r.GetSandboxes() {
-		if out[i], err = boxFrom(m); err != nil {
-			return nil, err
-		}
+// boxPages passes all containers to take, a page at a time and the newest first.
+func (c *call) boxPages(take func([]box) error) error {
+	local, err := c.ops.Local(c.ctx)
+	if err != nil {
+		return err
 	}
-	slices.SortStableFunc(out, func(a, b box) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
+	req := &pb.ListSandboxesRequest{All: true, PageSize: pageSize}
+	return eachPage(c.ctx, local.ListSandboxes, req, &req.PageToken, func(page *pb.ListSandboxesResponse) error {
+		boxes, err := fromProto(page.GetSandboxes(), boxFrom)
+		if err != nil {
+			return err
+		}
+		return take(boxes)
+	})
+}
+
+func (c *call) eachBox(take func(box)) error {
+	return c.boxPages(func(page []box) error {
+		for _, b := range page {
+			take(b)
+		}
+		return nil
+	})
+}
+
+// boxes returns the containers that match.
+func (c *call) boxes(match func(box) bool) (out []box, err error) {
+	err = c.eachBox(func(b box) {
+		if match(b) {
+			out = append(out, b)
+		}
+	})
 	return out, err
 }
 
@@ -69,8 +90,8 @@ func (c *call) findBox(api nodeAPI, ref string) (box, error) {
 	case err == nil && (m.GetSpec().GetName() == name || strings.HasPrefix(m.GetId(), name)):
 		return boxFrom(m)
 	}
-	all, err := c.boxes(api)
-	switch all = slices.DeleteFunc(all, func(b box) bool { return !strings.HasPrefix(string(b.ID), name) }); {
+	all, err := c.boxes(func(b box) bool { return strings.HasPrefix(string(b.ID), name) })
+	switch {
 	case err != nil:
 		return box{}, err
 	case len(all) == 0:
@@ -159,13 +180,10 @@ func (c *call) pruneContainers(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	all, err := c.boxes(api)
+	all, err := c.boxes(func(b box) bool { return b.Service == "" && !b.active() && b.Meta.CreatedAt.Before(until) })
 	if err != nil {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(b box) bool {
-		return b.Service != "" || b.active() || !b.Meta.CreatedAt.Before(until)
-	})
 	view, err := c.viewOf(api, all...)
 	if err != nil {
 		return err

@@ -131,7 +131,8 @@ func (c *call) listImages(api nodeAPI) error {
 		}
 	}
 	slices.SortStableFunc(out, func(a, b image.Summary) int { return cmp.Compare(b.Created, a.Created) })
-	return c.reply(http.StatusOK, out)
+	answer := c.list()
+	return answer.end(send(answer, out...))
 }
 
 // references returns the names that match a pattern of the key reference, as a whole or with their repository.

@@ -25,11 +25,8 @@ func (c *call) listNodes() error {
 			return invalid("invalid role filter: %v", err)
 		}
 	}
-	out, err := c.showNodes(f)
-	if err != nil {
-		return err
-	}
-	return c.reply(http.StatusOK, out)
+	out := c.list()
+	return out.end(c.eachNode(f, func(n swarm.Node) error { return send(out, n) }))
 }
 
 func (c *call) findNode(control pb.ControlClient, ref string) (swarmnet.Node, error) {
@@ -58,7 +55,11 @@ func (c *call) inspectNode() error {
 	if err != nil {
 		return err
 	}
-	out, err := c.showNodes(filters{"id": {string(n.ID)}})
+	var out []swarm.Node
+	err = c.eachNode(filters{"id": {string(n.ID)}}, func(n swarm.Node) error {
+		out = append(out, n)
+		return nil
+	})
 	if err != nil {
 		return err
 	}
@@ -68,31 +69,34 @@ func (c *call) inspectNode() error {
 	return c.reply(http.StatusOK, out[0])
 }
 
-func (c *call) showNodes(f filters) ([]swarm.Node, error) {
+func (c *call) eachNode(f filters, take func(swarm.Node) error) error {
 	control, err := c.control()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	list, err := control.ListNodes(c.ctx, &pb.ListNodesRequest{IdPrefixes: f["id"], NamePrefixes: f["name"]})
+	req := &pb.ListNodesRequest{IdPrefixes: f["id"], NamePrefixes: f["name"], PageSize: pageSize}
+	return eachPage(c.ctx, control.ListNodes, req, &req.PageToken, func(page *pb.ListNodesResponse) error {
+		return c.showNodes(f, page, take)
+	})
+}
+
+func (c *call) showNodes(f filters, page *pb.ListNodesResponse, take func(swarm.Node) error) error {
+	nodes, err := fromProto(page.GetNodes(), wire.NodeFromProto)
 	if err != nil {
-		return nil, err
-	}
-	nodes, err := fromProto(list.GetNodes(), wire.NodeFromProto)
-	if err != nil {
-		return nil, err
+		return err
 	}
 	cluster, err := c.cluster()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	managers := map[string]*swarm.ManagerStatus{}
-	for _, m := range list.GetManagers() {
+	for _, m := range page.GetManagers() {
 		s := &swarm.ManagerStatus{Leader: m.GetLeader(), Addr: m.GetAddr(), Reachability: swarm.ReachabilityUnreachable}
 		if managers[m.GetNode()] = s; m.GetReachable() {
 			s.Reachability = swarm.ReachabilityReachable
 		}
 	}
-	out, root := []swarm.Node{}, tlsInfo(cluster.CA)
+	root := tlsInfo(cluster.CA)
 	for _, n := range nodes {
 		hasRole := f.any("role", func(v string) bool { return strings.EqualFold(v, n.Spec.Role.String()) })
 		// As in constraints, a node's labels also stand for those of its engine.
@@ -104,9 +108,11 @@ func (c *call) showNodes(f filters) ([]swarm.Node, error) {
 		if d.ManagerStatus = managers[d.ID]; cluster.CA.Missed(n) == 0 {
 			d.Description.TLSInfo = root
 		}
-		out = append(out, d)
+		if err := take(d); err != nil {
+			return err
+		}
 	}
-	return out, nil
+	return nil
 }
 
 func showNode(n swarmnet.Node) swarm.Node {

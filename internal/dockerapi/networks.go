@@ -13,16 +13,23 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // networks returns the node's networks and, on a manager, the cluster's.
 func (c *call) networks() (ops.NetworkSet, error) {
 	set, err := c.ops.Networks(c.ctx)
-	if noManager(set.ClusterErr) || wire.ErrorInfoOf(set.ClusterErr).Reason == wire.ReasonLocked {
+	if onlyOwnNetworks(set.ClusterErr) {
 		set.ClusterErr = nil
 	}
 	return set, err
+}
+
+// onlyOwnNetworks reports whether an error of the cluster's list means that the node shows just its own networks.
+func onlyOwnNetworks(err error) bool {
+	return noManager(err) || wire.ErrorInfoOf(err).Reason == wire.ReasonLocked
 }
 
 func findNetwork(set ops.NetworkSet, ref string) (ops.Network, error) {
@@ -49,14 +56,41 @@ func (c *call) listNetworks() error {
 	if err != nil {
 		return err
 	}
-	set, err := c.networks()
+	conn, err := c.conn()
+	if err != nil {
+		return err
+	}
+	own, err := pb.NewLocalClient(conn).ListNetworks(c.ctx, &pb.ListNetworksRequest{})
+	if err != nil {
+		return err
+	}
+	out, req := c.list(), &pb.ListNetworksRequest{PageSize: pageSize}
+	take := func(page *pb.ListNetworksResponse) error {
+		err := c.sendNetworks(out, f, own.GetNetworks(), page.GetNetworks())
+		own = nil // they belong to the first page
+		return err
+	}
+	err = eachPage(c.ctx, pb.NewControlClient(conn).ListNetworks, req, &req.PageToken, take)
+	if own != nil && (onlyOwnNetworks(err) || c.ops.InNoCluster(c.ctx, err)) {
+		err = take(nil)
+	}
+	return out.end(err)
+}
+
+func (c *call) sendNetworks(out *list, f filters, ofNode, ofCluster []*pb.Network) error {
+	all, err := fromProto(slices.Concat(ofNode, ofCluster), wire.NetworkFromProto)
+	var set ops.NetworkSet
+	for i, n := range all {
+		set.All = append(set.All, ops.Network{Network: n, Local: i < len(ofNode)})
+	}
+	ordered.SortBy(set.All, func(n ops.Network) string { return ordered.NaturalKey(n.Spec.Name) })
 	if err == nil && len(f["dangling"]) > 0 {
 		err = c.ops.MarkUsed(c.ctx, set)
 	}
-	if err := cmp.Or(err, set.ClusterErr); err != nil {
+	if err != nil {
 		return err
 	}
-	out := []network.Inspect{}
+	var shown []network.Inspect
 	for _, n := range set.All {
 		d, kind := dockerspec.NetworkToDocker(n.Network), "custom"
 		if n.Predefined() {
@@ -69,10 +103,10 @@ func (c *call) listNetworks() error {
 		if f.any("name", func(v string) bool { return matches(v, d.Name) }) && f.begins("id", d.ID) &&
 			f.is("driver", d.Driver) && f.is("scope", d.Scope) && f.is("type", kind) && f.labels("label", d.Labels) &&
 			f.any("dangling", dangling) {
-			out = append(out, network.Inspect{Network: d, Containers: map[string]network.EndpointResource{}})
+			shown = append(shown, network.Inspect{Network: d, Containers: map[string]network.EndpointResource{}})
 		}
 	}
-	return c.reply(http.StatusOK, out)
+	return send(out, shown...)
 }
 
 func (c *call) inspectNetwork() error {
@@ -85,15 +119,14 @@ func (c *call) inspectNetwork() error {
 	if scope := c.query("scope"); scope != "" && scope != d.Scope && !n.Predefined() {
 		return notFound("network", c.ref())
 	}
-	boxes, err := c.ops.Sandboxes(c.ctx)
+	d.Containers = map[string]network.EndpointResource{}
+	err = c.eachBox(func(b box) {
+		if i := slices.IndexFunc(b.Endpoints, func(e swarmnet.Endpoint) bool { return e.Network == n.ID }); i >= 0 {
+			d.Containers[string(b.ID)] = member(b.Spec.Name, b.Endpoints[i])
+		}
+	})
 	if err != nil {
 		return err
-	}
-	d.Containers = map[string]network.EndpointResource{}
-	for _, s := range boxes {
-		if i := slices.IndexFunc(s.Endpoints, func(e swarmnet.Endpoint) bool { return e.Network == n.ID }); i >= 0 {
-			d.Containers[string(s.ID)] = member(s.Spec.Name, s.Endpoints[i])
-		}
 	}
 	if c.flag("verbose") && !n.Local {
 		if err := c.addServices(&d, n); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// related has the objects that the services or tasks of one answer refer to.
+// related has the objects that the services or tasks of one page refer to.
 type related struct {
 	networks  map[swarmnet.NetworkID]swarmnet.Network
 	secretIDs map[secretName]string
@@ -52,16 +52,9 @@ func (r related) read(c *call, control pb.ControlClient) error {
 		ids = append(ids, string(id))
 	}
 	if len(ids) > 0 {
-		list, err := control.ListNetworks(c.ctx, &pb.ListNetworksRequest{IdPrefixes: few(ids)})
-		if err != nil {
+		req := &pb.ListNetworksRequest{IdPrefixes: few(ids), PageSize: pageSize}
+		if err := eachPage(c.ctx, control.ListNetworks, req, &req.PageToken, r.takeNetworks); err != nil {
 			return err
-		}
-		networks, err := fromProto(list.GetNetworks(), wire.NetworkFromProto)
-		if err != nil {
-			return err
-		}
-		for _, n := range networks {
-			r.networks[n.ID] = n
 		}
 	}
 	names := map[swarmnet.SecretKind][]string{}
@@ -69,14 +62,28 @@ func (r related) read(c *call, control pb.ControlClient) error {
 		names[key.kind] = append(names[key.kind], key.name)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(names)) {
-		list, err := control.ListSecrets(c.ctx,
-			&pb.ListSecretsRequest{Kind: wire.SecretKindToProto(kind), NamePrefixes: few(names[kind])})
+		req := &pb.ListSecretsRequest{
+			Kind: wire.SecretKindToProto(kind), NamePrefixes: few(names[kind]), PageSize: pageSize,
+		}
+		err := eachPage(c.ctx, control.ListSecrets, req, &req.PageToken, func(page *pb.ListSecretsResponse) error {
+			for _, s := range page.GetSecrets() {
+				r.secretIDs[secretName{kind, s.GetName()}] = s.GetId()
+			}
+			return nil
+		})
 		if err != nil {
 			return err
 		}
-		for _, s := range list.GetSecrets() {
-			r.secretIDs[secretName{kind, s.GetName()}] = s.GetId()
-		}
 	}
 	return nil
+}
+
+func (r related) takeNetworks(page *pb.ListNetworksResponse) error {
+	networks, err := fromProto(page.GetNetworks(), wire.NetworkFromProto)
+	for _, n := range networks {
+		if _, needed := r.networks[n.ID]; needed {
+			r.networks[n.ID] = n
+		}
+	}
+	return err
 }

@@ -7,7 +7,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // secretRoutes returns the routes of secrets or of configs, which have the same JSON.
@@ -41,18 +43,27 @@ func (c *call) listSecrets(kind swarmnet.SecretKind) error {
 	if err != nil {
 		return err
 	}
-	all, err := c.ops.Secrets(c.ctx, kind, f["label"]...)
+	control, err := c.control()
 	if err != nil {
 		return err
 	}
-	out := []swarm.Secret{}
-	for _, s := range all {
-		if f.begins("id", string(s.ID)) && f.begins("name", s.Name) && f.is("names", s.Name) &&
-			f.labels("label", s.Labels) {
-			out = append(out, showSecret(s))
+	out := c.list()
+	req := &pb.ListSecretsRequest{Kind: wire.SecretKindToProto(kind), Labels: f["label"], PageSize: pageSize}
+	return out.end(eachPage(c.ctx, control.ListSecrets, req, &req.PageToken, func(page *pb.ListSecretsResponse) error {
+		all, err := fromProto(page.GetSecrets(), wire.SecretFromProto)
+		if err != nil {
+			return err
 		}
-	}
-	return c.reply(http.StatusOK, out)
+		ordered.SortBy(all, func(s swarmnet.Secret) string { return ordered.NaturalKey(s.Name) })
+		var shown []swarm.Secret
+		for _, s := range all {
+			if f.begins("id", string(s.ID)) && f.begins("name", s.Name) && f.is("names", s.Name) &&
+				f.labels("label", s.Labels) {
+				shown = append(shown, showSecret(s))
+			}
+		}
+		return send(out, shown...)
+	}))
 }
 
 func (c *call) secret(kind swarmnet.SecretKind, ref string) (swarmnet.Secret, error) {

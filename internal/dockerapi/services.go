@@ -23,12 +23,15 @@ func (c *call) listServices() error {
 	if err != nil {
 		return err
 	}
-	list, err := control.ListServices(c.ctx, &pb.ListServicesRequest{IdPrefixes: f["id"], Labels: f["label"]})
-	if err != nil {
-		return err
-	}
+	out, req := c.list(), &pb.ListServicesRequest{IdPrefixes: f["id"], Labels: f["label"], PageSize: pageSize}
+	return out.end(eachPage(c.ctx, control.ListServices, req, &req.PageToken, func(p *pb.ListServicesResponse) error {
+		return c.sendServices(out, control, f, p.GetServices())
+	}))
+}
+
+func (c *call) sendServices(out *list, control pb.ControlClient, f filters, page []*pb.Service) (err error) {
 	var services []ops.Service
-	for _, m := range list.GetServices() {
+	for _, m := range page {
 		spec := m.GetSpec()
 		named := f.any("name", func(v string) bool {
 			return strings.HasPrefix(strings.ToLower(spec.GetName()), strings.ToLower(v))
@@ -47,11 +50,11 @@ func (c *call) listServices() error {
 			services = append(services, s)
 		}
 	}
-	out, err := c.showServices(control, services...)
+	shown, err := c.showServices(control, services...)
 	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, out)
+	return send(out, shown...)
 }
 
 func (c *call) inspectService() error {

@@ -80,17 +80,13 @@ func (c *call) info() error {
 	if err != nil {
 		return err
 	}
-	boxes, err := c.ops.Sandboxes(c.ctx)
-	if err != nil {
-		return err
-	}
 	var host unix.Sysinfo_t
 	if err := unix.Sysinfo(&host); err != nil {
 		return err
 	}
 	out := system.Info{
 		ID: cmp.Or(i.GetNodeId(), i.GetHostname()), Name: i.GetHostname(), ServerVersion: engineVersion,
-		Containers: len(boxes), Driver: "containerd", DriverStatus: [][2]string{}, LoggingDriver: "json-file",
+		Driver: "containerd", DriverStatus: [][2]string{}, LoggingDriver: "json-file",
 		Plugins: system.PluginsInfo{
 			Volume: []string{"local"}, Network: driver.Makeable(), Log: []string{"json-file", "local"},
 		},
@@ -103,10 +99,14 @@ func (c *call) info() error {
 		Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: []string{}, CDISpecDirs: []string{},
 		Swarm: c.membership(i),
 	}
-	for _, s := range boxes {
-		if s.State == swarmnet.SandboxRunning {
+	err = c.eachBox(func(b box) {
+		out.Containers++
+		if b.State == swarmnet.SandboxRunning {
 			out.ContainersRunning++
 		}
+	})
+	if err != nil {
+		return err
 	}
 	out.ContainersStopped = out.Containers - out.ContainersRunning
 	if conn, err := c.conn(); err == nil {

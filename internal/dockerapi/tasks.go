@@ -36,36 +36,35 @@ func (c *call) listTasks() error {
 	if err != nil {
 		return err
 	}
-	req := &pb.ListTasksRequest{IdPrefixes: f["id"], NamePrefixes: f["name"]}
+	req := &pb.ListTasksRequest{IdPrefixes: f["id"], NamePrefixes: f["name"], PageSize: pageSize}
 	if len(f["service"]) == 1 {
 		req.Service = f["service"][0]
 	}
 	if len(f["node"]) == 1 {
 		req.Node = f["node"][0]
 	}
-	list, err := control.ListTasks(c.ctx, req)
-	if err != nil {
-		return err
-	}
-	tasks, err := fromProto(list.GetTasks(), wire.TaskFromProto)
-	if err != nil {
-		return err
-	}
-	endpoints, err := fromProto(list.GetEndpoints(), wire.EndpointFromProto)
-	if err != nil {
-		return err
-	}
 	if services == nil {
 		if services, err = c.servicesFor(control, f); err != nil {
 			return err
 		}
 	}
-	tasks = slices.DeleteFunc(tasks, func(t swarmnet.Task) bool { return !f.matchTask(t, services[t.In()]) })
-	out, err := c.showTasks(control, services, tasks, endpoints)
-	if err != nil {
-		return err
-	}
-	return c.reply(http.StatusOK, out)
+	out := c.list()
+	return out.end(eachPage(c.ctx, control.ListTasks, req, &req.PageToken, func(page *pb.ListTasksResponse) error {
+		tasks, err := fromProto(page.GetTasks(), wire.TaskFromProto)
+		if err != nil {
+			return err
+		}
+		endpoints, err := fromProto(page.GetEndpoints(), wire.EndpointFromProto)
+		if err != nil {
+			return err
+		}
+		tasks = slices.DeleteFunc(tasks, func(t swarmnet.Task) bool { return !f.matchTask(t, services[t.In()]) })
+		shown, err := c.showTasks(control, services, tasks, endpoints)
+		if err != nil {
+			return err
+		}
+		return send(out, shown...)
+	}))
 }
 
 // resolveTaskFilters replaces the names of services and nodes by their ids. It returns the services, if f names some.
@@ -90,22 +89,29 @@ func (c *call) resolveTaskFilters(control pb.ControlClient, f filters) (services
 	return services, nil
 }
 
-// servicesFor returns the services that matter for a list of tasks: the jobs, and for some filters all.
+// servicesFor returns the services that matter for a list of tasks: the jobs, and for some filters all. Their
+// specs have only the parts that the filters need.
 func (c *call) servicesFor(control pb.ControlClient, f filters) (serviceMap, error) {
-	req := &pb.ListServicesRequest{}
+	req := &pb.ListServicesRequest{PageSize: pageSize}
 	if len(f["label"]) == 0 && len(f["_up-to-date"]) == 0 {
 		req.Modes = []pb.ServiceMode{pb.ServiceMode_SERVICE_MODE_REPLICATED_JOB, pb.ServiceMode_SERVICE_MODE_GLOBAL_JOB}
 	}
-	list, err := control.ListServices(c.ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	services, err := fromProto(list.GetServices(), wire.ServiceFromProto)
 	out := serviceMap{}
-	for _, s := range services {
-		out[s.ID] = s
-	}
-	return out, err
+	return out, eachPage(c.ctx, control.ListServices, req, &req.PageToken, func(page *pb.ListServicesResponse) error {
+		services, err := fromProto(page.GetServices(), wire.ServiceFromProto)
+		for _, s := range services {
+			spec := swarmnet.ServiceSpec{Mode: s.Spec.Mode}
+			if len(f["label"]) > 0 && f.labels("label", s.Spec.Labels) {
+				spec.Labels = s.Spec.Labels
+			}
+			if len(f["_up-to-date"]) > 0 {
+				spec.Task, spec.Networks = s.Spec.Task, s.Spec.Networks
+			}
+			s.Spec, s.Previous = spec, nil
+			out[s.ID] = s
+		}
+		return err
+	})
 }
 
 // matchTask applies the filters that the managers lack. s is the task's service, or the zero value.

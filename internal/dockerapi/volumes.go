@@ -41,16 +41,19 @@ func (c *call) listVolumes(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	out := volume.ListResponse{Volumes: []volume.Volume{}}
+	out := c.list()
+	out.before, out.after = `{"Volumes":`, `,"Warnings":null}`
 	for _, m := range list.GetVolumes() {
 		v := volumeTo(m)
 		named := f.any("name", func(pattern string) bool { return matches(pattern, v.Name) })
 		if named && f.is("driver", v.Driver) && f.labels("label", v.Labels) &&
 			(len(f["dangling"]) == 0 || dangling == (len(m.GetUsers()) == 0)) {
-			out.Volumes = append(out.Volumes, v)
+			if err := send(out, v); err != nil {
+				return err
+			}
 		}
 	}
-	return c.reply(http.StatusOK, out)
+	return out.end(nil)
 }
 
 func noVolume(name string) error { return fail(http.StatusNotFound, "get %s: no such volume", name) }

@@ -145,7 +145,7 @@ func (c Client) clusterHolders(ctx context.Context, info *NetworkDetail) error {
 		}
 		info.Services = append(info.Services, e)
 	}
-	tasks, err := c.Tasks(ctx, TaskSource{})
+	tasks, err := c.Tasks(ctx, TaskSource{withoutSpecs: true})
 	if err != nil {
 		return err
 	}

@@ -67,6 +67,11 @@ func listTasks(ctx context.Context, c pb.ControlClient, src TaskSource) ([]*pb.T
 	return allPages(func(token string) ([]*pb.Task, string, error) {
 		r, err := c.ListTasks(ctx, &pb.ListTasksRequest{Service: src.Service, Node: src.Node,
 			PageSize: pageSize, PageToken: token})
+		for _, m := range r.GetTasks() {
+			if src.withoutSpecs {
+				m.Spec, m.ServiceLabels = nil, nil
+			}
+		}
 		return r.GetTasks(), r.GetNextPageToken(), err
 	})
 }

@@ -14,7 +14,10 @@ import (
 )
 
 // TaskSource selects the tasks of a service, those of a node, or all tasks.
-type TaskSource struct{ Service, Node string }
+type TaskSource struct {
+	Service, Node string
+	withoutSpecs  bool // drop them from each page, to save memory
+}
 
 // Tasks returns the tasks that src selects.
 func (c Client) Tasks(ctx context.Context, src TaskSource) ([]swarmnet.Task, error) {
@@ -51,10 +54,25 @@ func (c Client) Task(ctx context.Context, ref string) (out TaskDetail, err error
 	if named {
 		req = &pb.ListTasksRequest{NamePrefixes: []string{ref}}
 	}
-	r, err := control.ListTasks(ctx, req)
-	if err != nil {
-		return out, err
+	_, err = allPages(func(token string) ([]struct{}, string, error) {
+		if token == "" {
+			out = TaskDetail{}
+		}
+		req.PageSize, req.PageToken = pageSize, token
+		r, err := control.ListTasks(ctx, req)
+		if err == nil {
+			out, err = findTask(r, ref, out)
+		}
+		return nil, r.GetNextPageToken(), err
+	})
+	if err == nil && out.ID == "" {
+		err = status.Errorf(codes.NotFound, "task %s does not exist", ref)
 	}
+	return out, err
+}
+
+// findTask returns the task that a reference means, from a page or else out, the result of the pages before.
+func findTask(r *pb.ListTasksResponse, ref string, out TaskDetail) (TaskDetail, error) {
 	for _, m := range r.GetTasks() { // older managers ignore the filters
 		t, err := wire.TaskFromProto(m)
 		switch {
@@ -64,20 +82,17 @@ func (c Client) Task(ctx context.Context, ref string) (out TaskDetail, err error
 			if out.ID != "" {
 				return out, fmt.Errorf("%s is the beginning of the ids of several tasks: give more of the id", ref)
 			}
-			out.Task = t
+			out = TaskDetail{Task: t}
 		case (t.Name() == ref || t.ShortName() == ref) && t.Meta.Created >= out.Meta.Created:
-			out.Task = t
+			out = TaskDetail{Task: t}
 		}
-	}
-	if out.ID == "" {
-		return out, status.Errorf(codes.NotFound, "task %s does not exist", ref)
 	}
 	for _, m := range r.GetEndpoints() {
 		e, err := wire.EndpointFromProto(m)
 		if err != nil {
 			return out, err
 		}
-		if e.Task == out.ID {
+		if out.ID != "" && e.Task == out.ID {
 			out.Endpoints = append(out.Endpoints, e)
 		}
 	}
