@@ -45,6 +45,6 @@ func pseudo(v string) bool {
 }
 
 // FeatureLevel is the highest feature level of a cluster that this version knows. Commit d4e4607 is the release of
-// level 1, and a56c981 that of level 3. The first addition to the stored forms after a release raises it by one. It
-// rises no earlier, because a cluster of a higher level cannot go back to that release.
-const FeatureLevel = 4
+// level 1, a56c981 that of level 3, and 3bb1ba2 that of level 4. The first addition to the stored forms after a release
+// raises it by one. It rises no earlier, because a cluster of a higher level cannot go back to that release.
+const FeatureLevel = 5

@@ -26,6 +26,7 @@ import (
 func TestStoredFieldsHaveALevel(t *testing.T) {
 	t.Run("release of level 1", func(t *testing.T) { compareWithRelease(t, "baseline.binpb", 1) })
 	t.Run("release of level 3", func(t *testing.T) { compareWithRelease(t, "baseline-3.binpb", 3) })
+	t.Run("release of level 4", func(t *testing.T) { compareWithRelease(t, "baseline-4.binpb", 4) })
 }
 
 // levelOptions returns the options of a field or enum value that decide when it is stored.
