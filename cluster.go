@@ -25,14 +25,15 @@ type ClusterSpec struct {
 	// TaskHistory is the number of ended tasks that are kept for each slot.
 	TaskHistory uint32
 	Encryption  Encryption
-	// MemoryBudget limits the bytes that the cluster's objects may need on a manager. 0 means DefaultMemoryBudget.
+	// MemoryBudget limits the bytes that the cluster's objects may need on a manager. If it is 0, the managers derive
+	// the budget from their memory.
 	MemoryBudget uint64 `json:",omitzero"`
 }
 
-// DefaultMemoryBudget fits a manager with 512 MiB.
+// DefaultMemoryBudget is the least budget that the managers derive. It fits a manager with 512 MiB.
 const DefaultMemoryBudget = 320 << 20 // bytes
 
-// Budget returns MemoryBudget or its default.
+// Budget returns MemoryBudget or, if that is 0, DefaultMemoryBudget.
 func (s ClusterSpec) Budget() uint64 { return cmp.Or(s.MemoryBudget, DefaultMemoryBudget) }
 
 // DefaultClusterSpec returns the default settings of `cluster init`.
@@ -145,6 +146,9 @@ type Cluster struct {
 	SpecUpdated uint64
 	// Recovery is nil if the cluster was not recovered at SlotLevel or above.
 	Recovery *Recovery `json:",omitempty"`
+	// BudgetFloor is the lower bound of the derived memory budget, in bytes. It covers what the cluster needed when it
+	// reached MemoryLevel, and is 0 until then.
+	BudgetFloor uint64 `json:",omitzero"`
 }
 
 // Token returns the join token of a role.

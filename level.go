@@ -3,7 +3,7 @@ package swarmnet
 import "slices"
 
 // This table has the feature level of each feature that code asks for by name. Fields and commands have theirs in the
-// proto files. The levels up to 3 are released, so they never change.
+// proto files. The levels up to 4 are released, so they never change.
 const (
 	// SpecLevel is the level from which SpecUpdated is recorded.
 	SpecLevel = 2
@@ -34,6 +34,8 @@ const (
 
 	// BalancingLevel is the level that a cluster and all its nodes need for ServiceSpec.HasBalancing.
 	BalancingLevel = 4
+	// BudgetLevel is the level from which the memory budget is enforced.
+	BudgetLevel = 4
 	// FloatingLevel is the level of floating addresses, and of ports of the mesh on one of them.
 	FloatingLevel = 4
 	// MulticastLevel is the level of networks that carry multicast between nodes.
@@ -42,6 +44,11 @@ const (
 	SlotLevel = 4
 	// SubnetsLevel is the level from which a network may have several subnets of a family, and change them.
 	SubnetsLevel = 4
+
+	// CountingLevel is the level of Task.Attempts and Service.Finished.
+	CountingLevel = 5
+	// MemoryLevel is the level of NodeDescription.DaemonMemory and Cluster.BudgetFloor.
+	MemoryLevel = 5
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

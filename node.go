@@ -93,6 +93,8 @@ type NodeDescription struct {
 	WireGuardPubKey []byte
 	// MAC is that of the device with VTEP. It tells the node from another host that uses its address.
 	MAC MAC `json:",omitzero"`
+	// DaemonMemory is the host's memory in bytes, or the limit of the daemon's cgroup if that is lower.
+	DaemonMemory uint64 `json:",omitzero"`
 }
 
 // VXLANOverhead returns the octets that VXLAN adds to a packet: 50 over IPv4 and 70 over IPv6. These are the outer IP,

@@ -250,6 +250,15 @@ type Service struct {
 	Removing bool
 	// SpecUpdated is the revision in which Spec was last changed. It is 0 below feature level 2.
 	SpecUpdated uint64
+	// Finished are the slots that have finished the present run of a ReplicatedJob, and whose tasks were deleted. They
+	// are in ascending order.
+	Finished []FinishedSlots `json:",omitempty"`
+}
+
+// FinishedSlots are consecutive slots of a job with the same result.
+type FinishedSlots struct {
+	First, Last uint32
+	Failed      bool
 }
 
 // On reports whether the service is on the network.

@@ -173,6 +173,25 @@ type Task struct {
 	Displaced bool
 	// ServiceLabels are those of the service at the task's creation, if Spec.Templates is set.
 	ServiceLabels map[string]string `json:",omitempty"`
+	// Attempts counts deleted tasks with the same slot and SpecVersion. Each is counted in only one task.
+	Attempts []Attempts `json:",omitempty"`
+}
+
+// Attempts counts tasks that have ended by themselves.
+type Attempts struct {
+	Count uint64
+	Last  time.Time // end of the last of them
+}
+
+// CountedAttempts returns the attempts that a task adds to its slot's count at a time: Attempts, and the task if it has
+// ended by itself. It leaves out those before the restart window.
+func (t *Task) CountedAttempts(now time.Time) []Attempts {
+	all := slices.Clone(t.Attempts)
+	if s := t.Status.State; s.Terminal() && s != TaskShutdown && s != TaskOrphaned && t.Status.Err != NodeRestarted {
+		all = append(all, Attempts{Count: 1, Last: t.Meta.UpdatedAt})
+	}
+	window := t.Spec.Restart.Window
+	return slices.DeleteFunc(all, func(a Attempts) bool { return window != 0 && !a.Last.Add(window).After(now) })
 }
 
 // Standalone reports whether the task represents a sandbox that a user runs on its node, with endpoints on the

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
 	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
@@ -23,6 +24,9 @@ func (a *Agent) describeAtLevel(set swarmnet.AssignmentSet) {
 	least, _ := a.cfg.Balancing.LeastConnections()
 	if least && !stored.LeastForPorts || a.hasMAC.Load() && stored.MAC.IsZero() { // the same
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.BalancingLevel-1)
+	}
+	if stored.DaemonMemory == 0 { // the same
+		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.MemoryLevel-1)
 	}
 	if stored.FeatureLevel < level && a.toldLevel < level {
 		a.toldLevel = level
@@ -45,6 +49,7 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 	var host unix.Sysinfo_t
 	if unix.Sysinfo(&host) == nil {
 		d.Resources.MemoryBytes = uint64(host.Totalram) * uint64(host.Unit)
+		d.DaemonMemory = min(d.Resources.MemoryBytes, cgroup.MemoryLimit())
 	}
 	if a.parts.tunnelKeys != nil && wireguard.Implementation() != "" {
 		d.WireGuard, d.WireGuardPubKey = wireguard.Implementation(), a.parts.tunnelKeys.reported()

@@ -44,8 +44,8 @@ func (f *clusterFlags) add(cmd *cobra.Command) {
 	fl.DurationVar(&f.downAfter, "node-down-after", d.DownAfter, "time without a heartbeat until a node's tasks are replaced")
 	fl.DurationVar(&f.rest, "address-rest", d.AddressRest,
 		"time until a freed address that others may know is given to another task")
-	fl.StringVar(&f.budget, "memory-budget", "320m",
-		"memory that services, networks and nodes may need on each manager; about 60% of the smallest manager's")
+	fl.StringVar(&f.budget, "memory-budget", "",
+		"memory that services, networks and nodes may need per manager; 0 or unset: 60% of the smallest manager's")
 	fl.Uint32Var(&f.history, "task-history-limit", d.TaskHistory, "number of ended tasks to keep for each slot")
 	fl.BoolVar(&f.autolock, "autolock", false, autolockUsage)
 }

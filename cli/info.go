@@ -39,6 +39,8 @@ type clusterInfo struct {
 	FeatureLevel, HighestFeatureLevel           uint32
 	FeatureLevelHeldBy                          []string
 	Autolock                                    bool
+	MemoryNeed, MemoryBudget                    uint64
+	MemoryWarning                               string
 }
 
 func (a *app) clusterInfoCmd() *cobra.Command {
@@ -55,6 +57,7 @@ func (a *app) clusterInfoCmd() *cobra.Command {
 			Balancer: r.GetBalancer(), BalancerWhy: r.GetBalancerWhy(), Version: r.GetVersion(), Kernel: r.GetKernel(), Features: r.GetFeatures(), Uptime: r.GetUptime().AsDuration(),
 			Repaired: r.GetRepaired(), FeatureLevel: r.GetFeatureLevel(), HighestFeatureLevel: r.GetHighestFeatureLevel(), FeatureLevelHeldBy: r.GetFeatureLevelHeldBy(),
 			Autolock: r.GetAutolock(), NAT: r.GetNat(),
+			MemoryNeed: r.GetMemoryNeed(), MemoryBudget: r.GetMemoryBudget(), MemoryWarning: r.GetMemoryWarning(),
 		}
 		if r.GetRole() != pb.Role_ROLE_UNSPECIFIED {
 			i.Role = strings.ToLower(strings.TrimPrefix(r.GetRole().String(), "ROLE_"))
@@ -97,6 +100,10 @@ func showInfo(w io.Writer, i clusterInfo) {
 		line(" NAT", i.NAT)
 		line(" Running tasks", i.RunningTasks)
 		line(" Feature level", featureLevel(i))
+		if i.MemoryBudget > 0 {
+			line(" Memory budget", fmt.Sprintf("%d of %d MiB", (i.MemoryNeed+1<<20-1)>>20, i.MemoryBudget>>20))
+			line(" Warning", i.MemoryWarning)
+		}
 	}
 	line("Hostname", i.Hostname)
 	line("Balancer", because(i.Balancer, i.BalancerWhy))

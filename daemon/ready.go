@@ -144,6 +144,8 @@ func (m *member) describe(info *pb.InfoResponse) {
 			info.FeatureLevelHeldBy = append(info.FeatureLevelHeldBy, cmp.Or(n.Name(), string(id)))
 		}
 		slices.Sort(info.FeatureLevelHeldBy)
+		memory := mgr.Memory()
+		info.MemoryNeed, info.MemoryBudget, info.MemoryWarning = memory.Need, memory.Budget, memory.Warning()
 		info.ManagerCount, info.Quorum = m.voters(), mgr.Raft().Leader != 0
 	}
 }

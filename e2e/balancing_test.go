@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -150,10 +149,7 @@ func TestE2EBalancingAndOlderWorker(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
 	}
-	release := os.Getenv("SWARMNET_RELEASE")
-	if release == "" {
-		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
-	}
+	release := releasedProgram(t, "SWARMNET_LEVEL3")
 	t.Parallel()
 	c := policyLab{managerWithWorkers(t, 1)}
 	c.says("n1", "service create --name web -p 8080:80 --constraint node.hostname==n1 --affinity client-ip"+

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -13,9 +14,10 @@ import (
 func TestE2EAboveTheBudgetIsRefused(t *testing.T) {
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
+	c.must("n1", "cluster", "update", "--memory-budget", "320m")
 	create := "service create -d --name big --constraint node.hostname==none --replicas "
 	large := " --env K=" + strings.Repeat("x", 100_000)
-	figure := []string{"MiB of each manager's memory", "its budget is 320 MiB"}
+	figure := []string{"MiB of each manager's memory", "its budget is 320 MiB", "the largest service is big"}
 	c.refused("n1", 1, figure, strings.Fields(create+"100000 -- true")...)
 	c.refused("n1", 1, figure, strings.Fields(create+"5000"+large+" -- true")...)
 	c.must("n1", strings.Fields(create+"5"+large+" -- true")...)
@@ -33,6 +35,29 @@ func TestE2EBudgetCanBeChanged(t *testing.T) {
 	c.must("n1", create...)
 }
 
+func TestE2ENearlyFullBudgetWarns(t *testing.T) {
+	t.Parallel()
+	c := managerWithWorkers(t, 0)
+	c.must("n1", strings.Fields("cluster update --memory-budget 16m --task-history-limit 1600")...)
+	c.printsSoon(`"MemoryWarning":""`, "cluster", "info", "--format", "{{json .}}")
+	c.must("n1", strings.Fields("service create -d --name big --restart-max-attempts 99999 -- sleep 1d")...)
+	for _, line := range []string{"cluster info", "cluster info --format json", "doctor"} {
+		c.printsSoon("the largest service is big", strings.Fields(line)...)
+	}
+	c.awaitMetrics([]string{"n1"}, "cluster_memory_budget_bytes = 16777216", "cluster_memory_need_bytes > 13421772")
+	c.must("n1", "cluster", "update", "--memory-budget", "0")
+	c.printsSoon(`"MemoryWarning":""`, "cluster", "info", "--format", "{{json .}}")
+}
+
+func TestE2EBudgetFollowsTheCgroup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
+	}
+	c, _ := cappedHost(t, swarmnet.Limits{MemoryBytes: 1000 << 20})
+	c.must("n1", "cluster", "init")
+	c.printsSoon(" of 600 MiB", "cluster", "info")
+}
+
 // TestE2EFullBudgetFits fills the budget with tasks and their history, and restarts the manager. No node takes them.
 func TestE2EFullBudgetFits(t *testing.T) {
 	if testing.Short() {
@@ -41,6 +66,7 @@ func TestE2EFullBudgetFits(t *testing.T) {
 	for _, size := range []struct{ replicas, env int }{{5600, 1}, {720, 100_000}} {
 		t.Run(fmt.Sprint(size.replicas), func(t *testing.T) {
 			c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
+			c.must("n1", "cluster", "update", "--memory-budget", "320m")
 			c.must("n1", "network", "create", "-d", "overlay", "--subnet", "10.64.0.0/15", "app")
 			c.must("n1", strings.Fields(fmt.Sprintf("service create -d --name big --network app --replicas %d "+
 				"--constraint node.hostname==none --update-parallelism 0 --env K=%s -- true",

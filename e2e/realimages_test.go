@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -72,14 +71,11 @@ func TestContainersLongRealImages(t *testing.T) {
 	})
 }
 
-// TestContainersLongUpgradeChecksNoRunningTask has tasks whose image's check fails: one of the latest release's daemon,
-// and one of this version's in a cluster of that release.
+// TestContainersLongUpgradeChecksNoRunningTask has tasks whose image's check fails: one of a daemon of level 3,
+// and one of this version's in a cluster of that level.
 func TestContainersLongUpgradeChecksNoRunningTask(t *testing.T) {
 	needContainers(t)
-	release := os.Getenv("SWARMNET_RELEASE")
-	if release == "" {
-		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
-	}
+	release := releasedProgram(t, "SWARMNET_LEVEL3")
 	t.Parallel()
 	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true}), t}}
 	if err := p.StartVersion(t.Context(), "n1", release); err != nil {

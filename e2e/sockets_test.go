@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"strings"
 	"testing"
 )
@@ -88,15 +87,12 @@ func TestE2ESocketsInALongRunDirectory(t *testing.T) {
 	}
 }
 
-// The release stores a service that binds the host's socket, and knows no keeper.
+// The release of level 3 stores a service that binds the host's socket, and knows no keeper.
 func TestE2ESocketsAndTheRelease(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
 	}
-	release := os.Getenv("SWARMNET_RELEASE")
-	if release == "" {
-		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
-	}
+	release := releasedProgram(t, "SWARMNET_LEVEL3")
 	needPrograms(t, "pgrep")
 	t.Parallel()
 	c := hosts(t, 1)

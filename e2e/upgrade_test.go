@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/userns"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/lab"
@@ -119,11 +120,28 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: -short leaves it out")
 	}
-	const releaseLevel = 3
-	release := os.Getenv("SWARMNET_RELEASE")
-	if release == "" {
-		t.Skip("SWARMNET_RELEASE names no program: make builds it from the history, which a shallow clone lacks")
+	const releaseLevel = 4
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_RELEASE"), releaseLevel)
+}
+
+func TestE2EUpgradeFromLevel3(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: -short leaves it out")
 	}
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL3"), 3)
+}
+
+// releasedProgram returns the program that an environment variable names, or skips the test.
+func releasedProgram(t *testing.T, variable string) string {
+	t.Helper()
+	program := os.Getenv(variable)
+	if program == "" {
+		t.Skip(variable + " names no program: make builds it from the history, which a shallow clone lacks")
+	}
+	return program
+}
+
+func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 	r := upRolling(t, release, 1)
 	c := policyLab{r.cluster}
 	secret, limits := "", "--cap-drop CAP_NET_RAW --ulimit nofile=333"
@@ -139,6 +157,9 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 	stranger := c.service("stranger", "--network inner --constraint node.hostname==n2")[0]
 	guarded := "--network inner --constraint node.hostname==n4 --allow-from friend " + limits
 	servers := map[string]policyClient{"first": c.service("first", guarded)[0]}
+	if releaseLevel < swarmnet.BudgetLevel {
+		c.do("service create -d --name patient --restart-max-attempts 99999 -- sleep 1d")
+	}
 	snapshot := func() string {
 		const spec = "{{json .Spec.Task.Resources}} {{.Spec.Task.Ulimits}} {{.Spec.AllowFrom}} {{.SpecVersion}}"
 		return r.must("n1", "service", "inspect", "--format", spec, "first") +
@@ -154,6 +175,8 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 				r.roll(n, program, args...)
 				if program == binary && n == "n1" { // among nodes of the release
 					r.healthy(n)
+					r.useUpAttempts()
+					c.do("service rm flaky")
 				}
 			}
 		})
@@ -173,6 +196,24 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 	servers["second"] = c.service("second", guarded)[0]
 	rollAll("the release again", release, releaseLevel)
 	rollAll("this version for good", binary, version.FeatureLevel)
+	r.printsSoon("true", "node", "inspect", "--format", "{{gt .Description.DaemonMemory 0}}", "n1")
+}
+
+// useUpAttempts lets the service flaky fail in two versions, so that the managers delete tasks that were attempts.
+// Below swarmnet.CountingLevel, each manager must keep a task for each attempt, and count none.
+func (r *rolling) useUpAttempts() {
+	r.t.Helper()
+	const create = "service create -d --name flaky --restart-max-attempts 7 --restart-delay 1ms -- false"
+	for i, line := range []string{create, "service update -d --force flaky"} {
+		r.must("n1", strings.Fields(line)...)
+		labtest.Eventually(r.t, "the attempts to be used up", func() error {
+			out, err := r.Swarmnet(r.t.Context(), "n1", "service", "ps", "--format", "{{.CurrentState}}", "flaky")
+			if strings.Count(out, "Failed") != 8+i {
+				return fmt.Errorf("the tasks are %s, %v", out, err)
+			}
+			return nil
+		})
+	}
 }
 
 // TestE2EUpgrade rolls a cluster of an older version to this one, back, and to this one again, under requests through

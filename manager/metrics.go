@@ -66,6 +66,10 @@ func (m *Manager) Collect(s *metrics.Scrape) {
 		collectNodes(s, v)
 		collectServices(s, v)
 		collectNetworks(s, v)
+		if memory := m.Memory(); memory.Budget > 0 {
+			s.Add(metrics.ClusterMemoryNeed, float64(memory.Need))
+			s.Add(metrics.ClusterMemoryBudget, float64(memory.Budget))
+		}
 		m.collectFaults(s)
 	}
 }

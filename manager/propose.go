@@ -170,6 +170,9 @@ func (m *Manager) bootstrap(ctx context.Context, b Bootstrap) error {
 // older manager stops reading the log there.
 func (m *Manager) firstCommands(b Bootstrap) []state.Command {
 	b.Cluster.UnlistedCertsRevoked = m.cfg.MaxLevel >= state.AccessLevel // such a cluster never issues any
+	if m.cfg.MaxLevel >= swarmnet.MemoryLevel {
+		b.Cluster.BudgetFloor = swarmnet.DefaultMemoryBudget
+	}
 	cmds := []state.Command{state.CreateCluster{Cluster: b.Cluster}}
 	if m.cfg.MaxLevel > 1 {
 		cmds = append(cmds, state.RaiseLevel{Level: m.cfg.MaxLevel})

@@ -57,7 +57,7 @@ func (r *replica) Apply(entries []raftnode.Entry) ([]any, error) {
 		for _, c := range changes {
 			upTo = c.Revision
 			r.counters.noteChange(c)
-			if !c.Acknowledgement() {
+			if !c.Acknowledgement() && !c.Counting() {
 				events = append(events, ringEntry[state.Event]{c.Revision, c.Event()})
 			}
 		}

@@ -48,6 +48,7 @@ func (m *Manager) watchMembers(ctx context.Context) error {
 		m.closeLostSessions(ctx, view, alive)
 		m.findMoved(view, st)
 		m.raiseLevel(ctx, view, st)
+		m.recordBudgetFloor(ctx)
 		if id, ok := memberToRemove(view, st); ok {
 			m.removeMember(ctx, id)
 		}

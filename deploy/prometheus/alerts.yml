@@ -140,6 +140,13 @@ groups:
         annotations:
           summary: "The network {{ $labels.network }} has few free addresses."
           description: "New tasks will wait for addresses. Add a subnet with swarmnet network update --subnet-add."
+      - alert: SwarmnetMemoryBudgetNearlyFull
+        expr: max by (job) (swarmnet_cluster_memory_need_bytes / swarmnet_cluster_memory_budget_bytes) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The memory budget of {{ $labels.job }} is nearly used up."
+          description: "At the limit, new services and replicas are refused. swarmnet doctor names the largest service."
       - alert: SwarmnetLeaderFlapping
         expr: max by (job) (round(increase(swarmnet_raft_leader_changes_total[15m]))) > 3
         labels: {severity: warning}

@@ -166,6 +166,16 @@ tests:
         exp_samples: [{labels: '{alertname="SwarmnetNetworkNearlyFull",job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'swarmnet_cluster_memory_need_bytes{job="bad"}', values: 80x30}
+      - {series: 'swarmnet_cluster_memory_need_bytes{job="good"}', values: 79x30}
+      - {series: 'swarmnet_cluster_memory_budget_bytes{job="bad"}', values: 100x30}
+      - {series: 'swarmnet_cluster_memory_budget_bytes{job="good"}', values: 100x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SwarmnetMemoryBudgetNearlyFull",job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'swarmnet_raft_leader_changes_total{job="bad"}', values: 0+1x30}
       - {series: 'swarmnet_raft_leader_changes_total{job="good"}', values: 1x15 4x15}
     promql_expr_test:

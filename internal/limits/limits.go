@@ -27,10 +27,6 @@ const (
 	maxConstraintBytes = 1 << 10 // of a floating address: every change of a node's assignments has them
 )
 
-// MaxTasks returns the number of tasks from which the planners begin no further slot. The managers' budget keeps a
-// cluster below it, unless an older version has accepted its services or nodes have joined since.
-func MaxTasks(c swarmnet.Cluster) int { return int(c.Spec.Budget() / (8 << 10)) }
-
 // Sizes are the limited quantities of a spec. Specs of one type have the same ones in the same order.
 type Sizes []size
 

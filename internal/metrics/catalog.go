@@ -52,6 +52,8 @@ const (
 	ServiceUpdatePaused
 	ServiceBalancing
 	NetworkAddresses
+	ClusterMemoryNeed
+	ClusterMemoryBudget
 
 	// Metrics of the process.
 
@@ -154,6 +156,10 @@ var Catalog = [...]Description{
 		"Nodes that do not balance a service as it asks. It is present only for services with a choice of balancing."},
 	NetworkAddresses: {"swarmnet_network_addresses", "gauge", "network state",
 		"Addresses for automatic allocation in the subnets of a network's fuller family: free or used."},
+	ClusterMemoryNeed: {"swarmnet_cluster_memory_need_bytes", "gauge", "",
+		"Memory that the cluster's objects may come to need on each manager."},
+	ClusterMemoryBudget: {"swarmnet_cluster_memory_budget_bytes", "gauge", "",
+		"Memory budget above which the managers refuse to enlarge the cluster."},
 	processStart: {"process_start_time_seconds", "gauge", "",
 		"Time at which the daemon started."},
 	processCPU: {"process_cpu_seconds_total", "counter", "",

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -21,6 +22,7 @@ const (
 	activeCost   = 3 << 10 // in addition, for a task that has not ended
 	endpointCost = 2 << 10
 	objectCost   = 4 << 10 // a service, network, node or secret without its spec or content
+	slotCost     = 1 << 10 // the record of a slot with data or addresses, after its tasks were deleted
 	elementCost  = 48      // an element of a list or map, beyond its encoding
 )
 
@@ -51,7 +53,8 @@ func (c cost) minus(o cost) cost { return cost{c.bytes - o.bytes, c.tasks - o.ta
 // ledger has the cost of each object of a State, so that the next State costs only its changes.
 type ledger struct {
 	mark    state.Mark
-	nodes   int    // on these two,
+	nodes   int // on these three,
+	level   uint32
 	history uint32 // the costs of services depend
 	costs   map[state.Ref]cost
 	sum     cost
@@ -82,11 +85,10 @@ func (b *budget) reserve(view func() *state.State, cmd state.Command) (done func
 	}
 	before, after := b.ledger.follow(v), b.ledger.foresee(d.View())
 	growth := max(after-before, 0)
-	cluster, _ := d.View().Cluster()
-	if total, most := after+b.pending, int64(cluster.Spec.Budget()); growth > 0 && total > most {
-		return nil, status.Errorf(codes.FailedPrecondition, "the cluster would need %d MiB of each manager's memory, "+
-			"and its budget is %d MiB: use fewer replicas, smaller specs or a lower --task-history-limit, "+
-			"or raise it with `swarmnet cluster update --memory-budget`", (total+1<<20-1)>>20, most>>20)
+	if growth > 0 {
+		if err := checkBudget(d.View(), before, after+b.pending); err != nil {
+			return nil, err
+		}
 	}
 	b.pending += growth
 	return func() {
@@ -96,12 +98,45 @@ func (b *budget) reserve(view func() *state.State, cmd state.Command) (done func
 	}, nil
 }
 
+// checkBudget returns an error if the need of a trial State is above its budget. before is the need of the present one.
+func checkBudget(trial *state.State, before, need int64) error {
+	cluster, _ := trial.Cluster()
+	most := limits.Budget(cluster, trial.Shared().Nodes(), uint64(before))
+	if most == 0 || uint64(need) <= most {
+		return nil
+	}
+	m := new(ledger).memory(trial)
+	m.Need, m.Budget = uint64(need), most
+	return status.Errorf(codes.FailedPrecondition, "the cluster would need %s: %s", m, limits.MemoryCure)
+}
+
+// Memory returns the cluster's present need and its budget.
+func (s *Server) Memory() limits.Memory {
+	s.budget.mu.Lock()
+	defer s.budget.mu.Unlock()
+	return s.budget.ledger.memory(s.b.View())
+}
+
+// memory is like follow, but also returns the budget and the largest service.
+func (l *ledger) memory(v *state.State) limits.Memory {
+	cluster, _ := v.Cluster()
+	m := limits.Memory{Need: uint64(l.follow(v))}
+	m.Budget = limits.Budget(cluster, v.Shared().Nodes(), m.Need)
+	for svc := range v.Shared().Services() {
+		if need := uint64(l.costs[state.Ref{Kind: state.KindService, ID: string(svc.ID)}].bytes); need > m.LargestNeed {
+			m.Largest, m.LargestNeed = svc.Spec.Name, need
+		}
+	}
+	return m
+}
+
 // follow brings the ledger to a State, and returns the memory in bytes that it needs.
 func (l *ledger) follow(v *state.State) int64 {
 	refs, ok := l.changes(v)
 	if !ok {
 		cluster, _ := v.Cluster()
 		*l = ledger{nodes: v.NodeCount(), history: cluster.Spec.TaskHistory, costs: map[state.Ref]cost{}}
+		l.level = v.Level()
 		refs = costly(v)
 	}
 	for _, r := range refs {
@@ -130,13 +165,15 @@ func (l *ledger) foresee(v *state.State) int64 {
 
 // changes returns the objects whose costs may be different in a State, or false if any may be.
 func (l *ledger) changes(v *state.State) ([]state.Ref, bool) {
-	if cluster, _ := v.Cluster(); v.NodeCount() != l.nodes || cluster.Spec.TaskHistory != l.history {
+	cluster, _ := v.Cluster()
+	if v.NodeCount() != l.nodes || v.Level() != l.level || cluster.Spec.TaskHistory != l.history {
 		return nil, false
 	}
 	return v.Since(l.mark)
 }
 
-// need adds the tasks that no slot accounts for: sandboxes, and tasks that are being removed.
+// need adds the tasks that no slot accounts for: sandboxes, tasks that are being removed, and restart attempts
+// below swarmnet.CountingLevel.
 func need(v *state.State, sum cost) int64 {
 	return sum.bytes + max(int64(v.TaskCount())-sum.tasks, 0)*taskCost
 }
@@ -185,22 +222,27 @@ func costOf(v *state.State, r state.Ref) cost {
 func serviceCost(v *state.State, svc swarmnet.Service) cost {
 	cluster, _ := v.Cluster()
 	s := serviceSizes(svc)
-	slots, perSlot := float64(slotsOf(v, svc)), 1+float64(cluster.Spec.TaskHistory)
-	if attempts := svc.Spec.Task.Restart.MaxAttempts; attempts > 0 {
-		perSlot = max(perSlot, 2+float64(attempts)) // ended tasks count the attempts
-	}
+	slots := float64(slotsOf(v, svc))
+	perSlot := 1 + float64(limits.History(cluster.Spec, svc.Spec.Task.Restart.MaxAttempts))
 	versions := 2 + min(slots, 1)*perSlot
 	bytes := objectCost + versions*float64(s.spec) + slots*(perSlot*float64(s.perTask)+float64(s.perActive))
+	if svc.Spec.MaxConcurrent > 0 && (svc.Spec.Task.HasData() || svc.Spec.KeepAddresses) {
+		bytes += (float64(svc.Spec.Replicas) - slots) * slotCost
+	}
 	return cost{int64(min(bytes, mostCost)), int64(min(slots*perSlot, mostCost))}
 }
 
-// slotsOf returns the number of slots that a service may have. Every node may come to meet a global one's constraints.
+// slotsOf returns the number of a service's slots that may have tasks. Every node may come to meet the constraints of
+// a global service.
 func slotsOf(v *state.State, svc swarmnet.Service) int {
 	switch {
 	case svc.Removing || !svc.Spec.Mode.OwnsTasks():
 		return 0
 	case svc.Spec.Mode.PerNode():
 		return v.NodeCount()
+	case svc.Spec.MaxConcurrent > 0 && v.Level() >= swarmnet.CountingLevel &&
+		!limits.RetriesLater(svc.Spec.Task.Restart):
+		return int(min(uint64(svc.Spec.Replicas), uint64(svc.Spec.MaxConcurrent)+limits.JobHistory))
 	}
 	return int(svc.Spec.Replicas)
 }

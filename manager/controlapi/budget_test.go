@@ -30,9 +30,13 @@ func history(tasks uint32) state.Command {
 
 // stateOf returns a cluster of 1,000 nodes after commands that no budget has checked.
 func stateOf(t *testing.T, cmds ...state.Command) *state.State {
+	return stateAt(t, swarmnet.MemoryLevel, append(cmds, state.SetBudgetFloor{Bytes: swarmnet.DefaultMemoryBudget})...)
+}
+
+func stateAt(t *testing.T, level uint32, cmds ...state.Command) *state.State {
 	d := state.NewDraft(state.New(), time.Unix(1000, 0))
 	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: swarmnet.DefaultClusterSpec()}
-	all := []state.Command{state.CreateCluster{Cluster: cluster}}
+	all := []state.Command{state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: level}}
 	for i := range 1000 {
 		all = append(all, state.CreateNode{Node: swarmnet.Node{ID: swarmnet.NodeID(swarmnet.DeriveID(fmt.Sprint(i)))}})
 	}
@@ -78,6 +82,50 @@ func TestBudget(t *testing.T) {
 		_, err := new(budget).reserve(func() *state.State { return v }, c.cmd)
 		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "its budget is 320 MiB") {
 			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func refusal(v *state.State, cmd state.Command) error {
+	_, err := new(budget).reserve(func() *state.State { return v }, cmd)
+	return err
+}
+
+func TestBudgetAcceptsWhatWorkedBefore(t *testing.T) {
+	attempts, job := serviceOf("attempts", 1, 0), serviceOf("job", 10_000, 0)
+	attempts.Spec.Task.Restart.MaxAttempts = 99_999
+	job.Spec.Mode, job.Spec.MaxConcurrent = swarmnet.ReplicatedJob, 1
+	huge, small := create(serviceOf("huge", 100_000, 0)), create(serviceOf("small", 10, 0))
+	for name, err := range map[string]error{
+		"level 3":                    refusal(stateAt(t, 3), huge),
+		"a large cluster at level 4": refusal(stateAt(t, 4, huge), small),
+		"many attempts":              refusal(stateOf(t), create(attempts)),
+		"many completions":           refusal(stateOf(t), create(job)),
+	} {
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestBudgetFollowsTheSmallestManager(t *testing.T) {
+	cmds := []state.Command{create(serviceOf("huge", 100_000, 0))}
+	for i, c := range []struct {
+		role                 swarmnet.Role
+		host, daemon, budget uint64 // MiB
+	}{
+		{swarmnet.RoleManager, 4000, 0, 2400}, {swarmnet.RoleWorker, 1000, 1000, 2400},
+		{swarmnet.RoleManager, 0, 0, 2400}, {swarmnet.RoleManager, 8000, 2000, 1200},
+		{swarmnet.RoleManager, 256, 256, 320},
+	} {
+		n := swarmnet.Node{ID: swarmnet.NodeID(swarmnet.DeriveID("m", fmt.Sprint(i)))}
+		n.Spec.Role = c.role
+		d := swarmnet.NodeDescription{DaemonMemory: c.daemon << 20}
+		d.Resources.MemoryBytes = c.host << 20
+		cmds = append(cmds, state.CreateNode{Node: n}, state.OpenSession{Node: n.ID, Manager: n.ID, Description: d})
+		want := fmt.Sprintf("its budget is %d MiB; the largest service is huge", c.budget)
+		if err := refusal(stateOf(t, cmds...), create(serviceOf("a", 1, 0))); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with %+v: %v", c, err)
 		}
 	}
 }

@@ -21,13 +21,14 @@ import (
 // serviceToProto returns a function that converts a service and adds its status.
 func serviceToProto(v *state.State) func(swarmnet.Service) *pb.Service {
 	cluster, _ := v.Cluster()
+	most := limits.MaxTasks(cluster, v.Shared().Nodes())
 	return func(s swarmnet.Service) *pb.Service {
 		m := wire.ServiceToProto(s)
 		st := orchestrator.StatusIn(v, s)
-		if !st.Converged && v.TaskCount() >= limits.MaxTasks(cluster) {
+		if !st.Converged && most > 0 && v.TaskCount() >= most {
 			st.Problems = append(st.Problems, swarmnet.ServiceProblem{Reason: fmt.Sprintf(
 				"the cluster has %d tasks, and begins no slot from %d on: scale down or remove services",
-				v.TaskCount(), limits.MaxTasks(cluster))})
+				v.TaskCount(), most)})
 		}
 		m.Status = wire.ServiceStatusToProto(st)
 		return m

@@ -120,7 +120,7 @@ func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
 
 // redactService removes the task spec with its environment. A node gets this only for its own tasks.
 func redactService(v swarmnet.Service) swarmnet.Service {
-	v.Spec.Task, v.Previous = swarmnet.TaskSpec{}, nil
+	v.Spec.Task, v.Previous, v.Finished = swarmnet.TaskSpec{}, nil, nil
 	return v
 }
 

@@ -2,19 +2,21 @@ package orchestrator
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// A job has slots like any service, and each keeps its last task. A change that would replace tasks begins a new run.
-// There is no rollout, because going back would repeat an old run.
+// A job has slots like any service. Each keeps its last task, or is counted in Service.Finished. A change that would
+// replace tasks begins a new run. There is no rollout, because going back would repeat an old run.
 
 // ofRun reports whether a task belongs to a job's present run.
 func ofRun(s *swarmnet.Service, t *swarmnet.Task) bool { return t.SpecVersion >= s.Update.SpecVersion }
 
-// numbered returns the slots 1 to Replicas, and clears the others.
+// numbered returns the slots 1 to Replicas without those in Service.Finished, and clears the others.
 func (s *service) numbered(all []*slot) []*slot {
 	out := make([]*slot, s.Spec.Replicas)
 	for _, sl := range all {
@@ -24,10 +26,70 @@ func (s *service) numbered(all []*slot) []*slot {
 			out[sl.number-1] = sl
 		}
 	}
-	for i := range out {
-		out[i] = cmp.Or(out[i], &slot{number: uint32(i + 1)})
+	open, finished := out[:0], s.Finished
+	for i, sl := range out {
+		number := uint32(i + 1)
+		if len(finished) > 0 && finished[0].Last < number {
+			finished = finished[1:]
+		}
+		if len(finished) == 0 || number < finished[0].First {
+			open = append(open, cmp.Or(sl, &slot{number: number}))
+		} else if sl != nil {
+			s.clear(sl)
+		}
 	}
-	return out
+	return open
+}
+
+// outcome is the result of a slot of a job. The tasks of a slot with a higher one are kept longer.
+type outcome int
+
+const (
+	unfinished outcome = iota
+	ofEarlierRun
+	success
+	failure
+)
+
+func (s *service) outcome(sl *slot) outcome {
+	switch current := sl.current(); {
+	case len(sl.tasks) == 0 || s.works(sl) || slices.ContainsFunc(sl.tasks, s.blocks):
+	case len(current) == 0 && !ofRun(&s.Service, sl.tasks[len(sl.tasks)-1]):
+		return ofEarlierRun
+	case len(current) != 1:
+	case s.succeeded(sl):
+		return success
+	case !limits.RetriesLater(current[0].Spec.Restart):
+		return failure
+	}
+	return unfinished
+}
+
+// trimFinished deletes the tasks of a replicated job's finished slots, except for limits.JobHistory slots. The state
+// then counts them.
+func (s *service) trimFinished(slots []*slot) {
+	if len(slots) <= limits.JobHistory || s.Spec.Mode.PerNode() || s.d.View().Level() < swarmnet.CountingLevel {
+		return
+	}
+	type result struct {
+		*slot
+		outcome  outcome
+		revision uint64
+	}
+	var all []result
+	for _, sl := range slots {
+		if o := s.outcome(sl); o != unfinished {
+			all = append(all, result{sl, o, sl.tasks[len(sl.tasks)-1].Meta.Updated})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b result) int {
+		return cmp.Or(cmp.Compare(a.outcome, b.outcome), cmp.Compare(a.revision, b.revision))
+	})
+	for _, r := range all[:max(len(all)-limits.JobHistory, 0)] {
+		for _, t := range r.tasks {
+			s.d.Do(state.RemoveTask{ID: t.ID})
+		}
+	}
 }
 
 // succeeded reports whether a slot of a job has done its part of the present run.
@@ -80,6 +142,14 @@ func (s *service) works(sl *slot) bool {
 // countJob reports whether every slot of a job has succeeded. If the others have failed for good, the problems say so.
 func (c *convergence) countJob() (done bool) {
 	var failed []*swarmnet.Task
+	var countedFailures uint32
+	for _, f := range c.Finished {
+		if f.Failed {
+			countedFailures += f.Last - f.First + 1
+		} else {
+			c.out.Completed += f.Last - f.First + 1
+		}
+	}
 	places := 0
 	for _, sl := range slotsOf(slices.Values(c.tasks)) {
 		current := sl.current()
@@ -106,12 +176,19 @@ func (c *convergence) countJob() (done bool) {
 			return false
 		}
 	}
-	if c.out.Completed+uint32(len(failed)) < c.out.Desired {
+	if c.out.Completed+countedFailures+uint32(len(failed)) < c.out.Desired {
 		c.findTaskProblems(true)
 		return false
 	}
 	for _, t := range failed {
 		c.taskProblem(t, swarmnet.JobFailed+": "+cmp.Or(t.Status.Err, "its task is "+t.Status.State.String()), true)
+	}
+	if i := slices.IndexFunc(c.Finished, func(f swarmnet.FinishedSlots) bool { return f.Failed }); i >= 0 {
+		c.problem(swarmnet.ServiceProblem{
+			Reason: swarmnet.JobFailed + ": its tasks are no longer stored", Failed: true,
+			TaskName: fmt.Sprint(c.Spec.Name, ".", c.Finished[i].First),
+		})
+		return false
 	}
 	return len(failed) == 0 && !updating(&c.Service)
 }

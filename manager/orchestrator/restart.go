@@ -39,7 +39,9 @@ func (s *service) restarts(sl *slot, t *swarmnet.Task) bool {
 	}
 	if policy := t.Spec.Restart; policy.Window > 0 && policy.MaxAttempts > 0 {
 		for _, o := range sl.tasks {
-			s.reached(o.Meta.UpdatedAt.Add(policy.Window))
+			for _, a := range o.CountedAttempts(s.now) {
+				s.reached(a.Last.Add(policy.Window))
+			}
 		}
 	}
 	return false
@@ -55,19 +57,16 @@ func restarts(s *swarmnet.Service, slot []*swarmnet.Task, t *swarmnet.Task, now 
 	case endedWithNode(t), policy.MaxAttempts == 0:
 		return true
 	}
-	var ended uint32
+	var ended uint64
 	for _, o := range slot {
-		switch st := o.Status.State; {
-		case o.SpecVersion != t.SpecVersion || !st.Terminal():
+		if o.SpecVersion != t.SpecVersion {
 			continue
-		case endedWithNode(o) || st == swarmnet.TaskShutdown:
-			continue // it did not end by itself
 		}
-		if policy.Window == 0 || o.Meta.UpdatedAt.Add(policy.Window).After(now) {
-			ended++
+		for _, a := range o.CountedAttempts(now) {
+			ended += a.Count
 		}
 	}
-	return ended <= policy.MaxAttempts
+	return ended <= uint64(policy.MaxAttempts)
 }
 
 func endedWithNode(t *swarmnet.Task) bool {

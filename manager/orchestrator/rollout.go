@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -190,11 +191,13 @@ func (s *service) finish(r *rollout) {
 	s.d.Do(state.SetUpdateStatus{ID: s.ID, Version: s.SpecVersion, Status: status})
 }
 
-// trim removes old ended tasks. It keeps the newest few of each slot for users, and to count restart attempts.
+// trim removes old ended tasks. It keeps the newest few of each slot for users. Below swarmnet.CountingLevel, it also
+// keeps one for each restart attempt.
 func (s *service) trim(slots []*slot) {
-	limit := max(s.planner.clusterSpec.TaskHistory, s.Spec.Task.Restart.MaxAttempts+1)
-	if s.Spec.Task.Restart.MaxAttempts == 0 {
-		limit = s.planner.clusterSpec.TaskHistory
+	attempts := s.Spec.Task.Restart.MaxAttempts
+	limit := limits.History(s.clusterSpec, attempts)
+	if attempts > 0 && s.d.View().Level() < swarmnet.CountingLevel {
+		limit = max(limit, attempts+1)
 	}
 	for _, sl := range slots {
 		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *swarmnet.Task) bool {

@@ -76,6 +76,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		s.runJob(slots)
 		s.endDrained(all)
 		s.trim(all)
+		s.trimFinished(slots)
 		return
 	}
 	s.roll = s.rollout(slots)

@@ -5,6 +5,7 @@ package planner
 import (
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/allocator"
 	"github.com/swarmnet/swarmnet/manager/internal/agenda"
@@ -47,8 +48,7 @@ func (f *Follower) Run(s *state.State, now, leaderSince time.Time) Result {
 
 func run(a *agenda.Agenda, leaderSince time.Time) Result {
 	d := a.Draft()
-	cluster, _ := d.View().Cluster()
-	d.Bound(commands, limits.MaxTasks(cluster))
+	d.Bound(commands, maxTasks(d.View()))
 	for range rounds {
 		before := len(d.Commands())
 		next := orchestrator.Follow(a, leaderSince)
@@ -72,6 +72,16 @@ func run(a *agenda.Agenda, leaderSince time.Time) Result {
 		}
 	}
 	return Result{Commands: d.Commands()}
+}
+
+// maxTasks is limits.MaxTasks for one plan. It reads the nodes only if the plan could reach the limit without them.
+func maxTasks(v *state.State) int {
+	cluster, _ := v.Cluster()
+	least := limits.MaxTasks(cluster, func(func(*swarmnet.Node) bool) {})
+	if v.TaskCount()+2*commands < least {
+		return least
+	}
+	return limits.MaxTasks(cluster, v.Shared().Nodes())
 }
 
 // Plan returns the commands to propose now.

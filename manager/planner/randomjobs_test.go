@@ -25,9 +25,10 @@ func (c *cluster) do(format string, values ...any) {
 
 func threeNodes(t *rapid.T) *cluster {
 	c := newCluster(t)
-	for line := range strings.SplitSeq("init,raise 4,node create n1,node create n2,node create n3", ",") {
+	for line := range strings.SplitSeq("init,node create n1,node create n2,node create n3", ",") {
 		c.do("%s", line)
 	}
+	c.do("raise %d", rapid.IntRange(4, 5).Draw(t, "level"))
 	return c
 }
 

@@ -46,6 +46,14 @@ func (c UpdateCluster) apply(x *tx) *Rejection {
 	return nil
 }
 
+func (c SetBudgetFloor) apply(x *tx) *Rejection {
+	if v := x.s.cluster.v; v.BudgetFloor == 0 {
+		v.BudgetFloor = c.Bytes
+		putAsIs(x, v)
+	}
+	return nil
+}
+
 func (c SetTokens) apply(x *tx) *Rejection {
 	for i, t := range c.Tokens {
 		if t.Role > swarmnet.RoleManager || slices.ContainsFunc(c.Tokens[:i], func(o swarmnet.JoinToken) bool { return o.Role == t.Role }) {

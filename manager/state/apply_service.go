@@ -209,10 +209,12 @@ func (c RollbackService) apply(x *tx) *Rejection {
 func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swarmnet.UpdateState, message string) {
 	if v.Spec.Mode.OwnsTasks() && tasksDiffer(v.Spec, spec) {
 		v.Update = swarmnet.UpdateStatus{State: phase, Started: x.m.At, Message: message}
+		v.Finished = nil
 		if x.s.Level() >= swarmnet.SlotLevel {
 			v.Update.SpecVersion = v.SpecVersion + 1
 		}
 	}
+	v.Finished = finishedUpTo(v.Finished, spec.Replicas)
 	v.Spec = spec
 	v.SpecVersion++
 	v.Ports = slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !x.wants(spec, p) })

@@ -165,6 +165,7 @@ func (c RebalanceService) apply(x *tx) *Rejection {
 			put(x, t)
 		}
 	}
+	v.Finished = nil
 	v.SpecVersion++ // so that a slot may have the task and its successor
 	v.Update = swarmnet.UpdateStatus{
 		State: swarmnet.UpdateRunning, Started: x.m.At, Message: Rebalancing, SpecVersion: v.SpecVersion,

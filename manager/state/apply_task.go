@@ -350,5 +350,6 @@ func (c RemoveTask) apply(x *tx) *Rejection {
 		remove[swarmnet.Endpoint](x, e.ID)
 	}
 	remove[swarmnet.Task](x, t.ID)
+	x.countRemoved(t)
 	return nil
 }

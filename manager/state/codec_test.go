@@ -49,6 +49,7 @@ func everyCommand() []Command {
 		AdvanceGossipKeys{bytes.Repeat([]byte{8}, 32)},
 		SetGossipKeys{[]swarmnet.GossipKey{{ID: 1, Key: bytes.Repeat([]byte{7}, 32)}}},
 		RaiseLevel{2},
+		SetBudgetFloor{1 << 30},
 		CreateNode{swarmnet.Node{ID: node, Spec: swarmnet.NodeSpec{Name: "n", Role: swarmnet.RoleManager}}},
 		UpdateNode{node, swarmnet.NodeSpec{Labels: map[string]string{"a": "b"}, Availability: swarmnet.AvailabilityDrain}, 7},
 		SetNodeRole{node, swarmnet.RoleManager},

@@ -38,6 +38,8 @@ type (
 	}
 	// RaiseLevel raises the feature level. It is proposed when all managers support the new level.
 	RaiseLevel struct{ Level uint32 }
+	// SetBudgetFloor records Cluster.BudgetFloor, unless the cluster has one.
+	SetBudgetFloor struct{ Bytes uint64 }
 )
 
 // The root certificate.
@@ -297,7 +299,8 @@ type (
 		Task  swarmnet.TaskID
 		Since time.Time
 	}
-	// RemoveTask deletes a task that has ended or was never placed.
+	// RemoveTask deletes a task that has ended or was never placed. From swarmnet.CountingLevel on, its result is
+	// kept in Task.Attempts or Service.Finished.
 	RemoveTask struct{ ID swarmnet.TaskID }
 )
 

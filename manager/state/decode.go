@@ -102,6 +102,8 @@ func (d *decoding) command(m *pb.Command) Command {
 		return SetGossipKeys{d.cluster(&pb.Cluster{GossipKeys: c.SetGossipKeys.GetKeys()}).GossipKeys}
 	case *pb.Command_RaiseLevel:
 		return got[Command](d)(RaiseLevel{c.RaiseLevel}, knownLevel(c.RaiseLevel))
+	case *pb.Command_SetBudgetFloor:
+		return SetBudgetFloor{c.SetBudgetFloor}
 	case *pb.Command_CreateNode:
 		return CreateNode{got[swarmnet.Node](d)(wire.NodeFromProto(c.CreateNode))}
 	case *pb.Command_UpdateNode:

@@ -83,10 +83,16 @@ func imageOf(t *testing.T, s *State) []byte {
 	return b.Bytes()
 }
 
-// TestSnapshotOfTheReleaseKeepsItsBytes restores a snapshot with every kind of level 3, which commit a56c981 has
-// written. Its footer has the hash.
+// TestSnapshotOfTheReleaseKeepsItsBytes restores snapshots with every kind of their level, which the commits a56c981
+// and 3bb1ba2 have written. Their footers have the hash.
 func TestSnapshotOfTheReleaseKeepsItsBytes(t *testing.T) {
-	want, err := os.ReadFile("testdata/level3.snapshot")
+	for _, name := range []string{"level3", "level4"} {
+		t.Run(name, func(t *testing.T) { keepsItsBytes(t, "testdata/"+name+".snapshot") })
+	}
+}
+
+func keepsItsBytes(t *testing.T, path string) {
+	want, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}

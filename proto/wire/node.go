@@ -54,6 +54,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		FeatureLevel: n.FeatureLevel, Resources: resourcesTo(n.Resources), Controllers: words(n.Controllers),
 		Containerd: n.Containerd, LeastForPorts: n.LeastForPorts, LeastForVips: n.LeastForVIPs,
 		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey), Mac: macTo(n.MAC),
+		DaemonMemory: n.DaemonMemory,
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -77,7 +78,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		Resources:    resourcesFrom(m.GetResources()), Controllers: words(m.GetControllers()),
 		Containerd: m.GetContainerd(), LeastForPorts: m.GetLeastForPorts(), LeastForVIPs: m.GetLeastForVips(),
 		WireGuard: m.GetWireguard(), WireGuardPubKey: octets(m.GetWireguardPubKey()),
-		MAC: d.mac("description.mac", m.GetMac()),
+		MAC: d.mac("description.mac", m.GetMac()), DaemonMemory: m.GetDaemonMemory(),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

@@ -84,6 +84,9 @@ func ServiceToProto(s swarmnet.Service) *pb.Service {
 			return &pb.VIP{Network: string(v.Network), Addr: addrTo(v.Addr)}
 		}),
 		Ports: each(s.Ports, portTo), Allocated: s.Allocated, Removing: s.Removing, SpecUpdated: s.SpecUpdated,
+		Finished: each(s.Finished, func(f swarmnet.FinishedSlots) *pb.FinishedSlots {
+			return &pb.FinishedSlots{First: f.First, Last: f.Last, Failed: f.Failed}
+		}),
 		Update: &pb.UpdateStatus{
 			State: enumTo[pb.UpdateState](s.Update.State), Started: timeTo(s.Update.Started),
 			Completed: timeTo(s.Update.Completed), Message: text(s.Update.Message), SpecVersion: s.Update.SpecVersion,
@@ -135,6 +138,9 @@ func (d *decoder) service(m *pb.Service) swarmnet.Service {
 			return swarmnet.VIP{Network: swarmnet.NetworkID(v.GetNetwork()), Addr: d.addr("vip.addr", v.GetAddr())}
 		}),
 		Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec), Allocated: m.GetAllocated(), Removing: m.GetRemoving(), SpecUpdated: m.GetSpecUpdated(),
+		Finished: each(m.GetFinished(), func(f *pb.FinishedSlots) swarmnet.FinishedSlots {
+			return swarmnet.FinishedSlots{First: f.GetFirst(), Last: f.GetLast(), Failed: f.GetFailed()}
+		}),
 		Update: swarmnet.UpdateStatus{
 			State:     enumFrom(d, "update state", m.GetUpdate().GetState(), swarmnet.UpdateRolledBack),
 			Started:   d.time("update.started", m.GetUpdate().GetStarted()),

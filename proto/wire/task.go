@@ -121,6 +121,9 @@ func TaskToProto(t swarmnet.Task) *pb.Task {
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
 		Displaced:     t.Displaced,
 		ServiceLabels: labels(t.ServiceLabels),
+		Attempts: each(t.Attempts, func(a swarmnet.Attempts) *pb.Attempts {
+			return &pb.Attempts{Count: a.Count, Last: timeTo(a.Last)}
+		}),
 	}
 }
 
@@ -136,5 +139,8 @@ func (d *decoder) task(m *pb.Task) swarmnet.Task {
 		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: swarmnet.ServiceID(m.GetMember()),
 		Displaced:     m.GetDisplaced(),
 		ServiceLabels: labels(m.GetServiceLabels()),
+		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) swarmnet.Attempts {
+			return swarmnet.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}
+		}),
 	}
 }

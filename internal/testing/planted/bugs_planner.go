@@ -120,7 +120,7 @@ func plannerBugs() []Bug {
 		Why:  "A task that fails at its start is made again without a pause.",
 	}, {
 		Name: "orchestrator-endless-attempts", File: "manager/orchestrator/restart.go",
-		Old:  "return ended <= policy.MaxAttempts",
+		Old:  "return ended <= uint64(policy.MaxAttempts)",
 		New:  "return true",
 		Test: scripts,
 		Why:  "A task is restarted more often than it may be.",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/limits"
 )
 
 func (in Input) cluster() Object {
@@ -48,6 +49,13 @@ func (in Input) missingVoter(id swarmnet.NodeID) bool {
 		return api.GetError() != "" || !heard && hangs(path)
 	}
 	return !heard
+}
+
+func (in Input) budget() []Finding {
+	if warning := in.Memory.Warning(); warning != "" {
+		return []Finding{in.cluster().note("budget", warning, limits.MemoryCure)}
+	}
+	return nil
 }
 
 func (in Input) networks() (out []Finding) {

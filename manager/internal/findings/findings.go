@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -79,6 +80,8 @@ type Input struct {
 	Voters   map[swarmnet.NodeID]bool
 	// Round may be older than View.
 	Round Round
+	// Memory is the use of the budget.
+	Memory limits.Memory
 }
 
 // All returns the findings of the whole cluster. Faults come last, where a terminal shows them.
@@ -87,7 +90,7 @@ func (in Input) All() []Finding {
 	if in.NoQuorum {
 		return sorted(append(out, in.noQuorum()))
 	}
-	out = slices.Concat(out, in.networks(), in.addresses(out))
+	out = slices.Concat(out, in.budget(), in.networks(), in.addresses(out))
 	tasks := in.checkedTasks()
 	for s := range in.View.Services() {
 		out = append(out, in.service(s, tasks)...)

@@ -111,6 +111,7 @@ type Command struct {
 	//	*Command_RemoveToken
 	//	*Command_UseToken
 	//	*Command_RaiseLevel
+	//	*Command_SetBudgetFloor
 	//	*Command_UpdateClusterVersion
 	//	*Command_SetUnlockKey
 	//	*Command_CreateNode
@@ -286,6 +287,15 @@ func (x *Command) GetRaiseLevel() uint32 {
 	if x != nil {
 		if x, ok := x.Command.(*Command_RaiseLevel); ok {
 			return x.RaiseLevel
+		}
+	}
+	return 0
+}
+
+func (x *Command) GetSetBudgetFloor() uint64 {
+	if x != nil {
+		if x, ok := x.Command.(*Command_SetBudgetFloor); ok {
+			return x.SetBudgetFloor
 		}
 	}
 	return 0
@@ -846,6 +856,11 @@ type Command_RaiseLevel struct {
 	RaiseLevel uint32 `protobuf:"varint,5,opt,name=raise_level,json=raiseLevel,proto3,oneof"`
 }
 
+type Command_SetBudgetFloor struct {
+	// Records Cluster.budget_floor.
+	SetBudgetFloor uint64 `protobuf:"varint,150,opt,name=set_budget_floor,json=setBudgetFloor,proto3,oneof"`
+}
+
 type Command_UpdateClusterVersion struct {
 	// update_cluster with a check of the version.
 	UpdateClusterVersion *UpdateCluster `protobuf:"bytes,6,opt,name=update_cluster_version,json=updateClusterVersion,proto3,oneof"`
@@ -1095,6 +1110,8 @@ func (*Command_RemoveToken) isCommand_Command() {}
 func (*Command_UseToken) isCommand_Command() {}
 
 func (*Command_RaiseLevel) isCommand_Command() {}
+
+func (*Command_SetBudgetFloor) isCommand_Command() {}
 
 func (*Command_UpdateClusterVersion) isCommand_Command() {}
 
@@ -4388,7 +4405,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\x86!\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xb9!\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -4400,7 +4417,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\fremove_token\x18R \x01(\tB\x04\x90\xb5\x18\x03H\x00R\vremoveToken\x12:\n" +
 	"\tuse_token\x18S \x01(\v2\x15.swarmnet.v1.UseTokenB\x04\x90\xb5\x18\x03H\x00R\buseToken\x12'\n" +
 	"\vraise_level\x18\x05 \x01(\rB\x04\x90\xb5\x18\x01H\x00R\n" +
-	"raiseLevel\x12X\n" +
+	"raiseLevel\x121\n" +
+	"\x10set_budget_floor\x18\x96\x01 \x01(\x04B\x04\x90\xb5\x18\x05H\x00R\x0esetBudgetFloor\x12X\n" +
 	"\x16update_cluster_version\x18\x06 \x01(\v2\x1a.swarmnet.v1.UpdateClusterB\x04\x90\xb5\x18\x02H\x00R\x14updateClusterVersion\x120\n" +
 	"\x0eset_unlock_key\x18Z \x01(\tB\b\x90\xb5\x18\x03ص\x18\x01H\x00R\fsetUnlockKey\x124\n" +
 	"\vcreate_node\x18\n" +
@@ -4925,6 +4943,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_RemoveToken)(nil),
 		(*Command_UseToken)(nil),
 		(*Command_RaiseLevel)(nil),
+		(*Command_SetBudgetFloor)(nil),
 		(*Command_UpdateClusterVersion)(nil),
 		(*Command_SetUnlockKey)(nil),
 		(*Command_CreateNode)(nil),

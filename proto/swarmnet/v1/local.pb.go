@@ -982,7 +982,13 @@ type InfoResponse struct {
 	// The translation that the node expects of 1:1 NAT, as "PUBLIC to LOCAL". Empty: its addresses are the host's own.
 	Nat string `protobuf:"bytes,32,opt,name=nat,proto3" json:"nat,omitempty"`
 	// The host reaches other networks by IPv6 alone.
-	Ipv6Only      bool `protobuf:"varint,33,opt,name=ipv6_only,json=ipv6Only,proto3" json:"ipv6_only,omitempty"`
+	Ipv6Only bool `protobuf:"varint,33,opt,name=ipv6_only,json=ipv6Only,proto3" json:"ipv6_only,omitempty"`
+	// Bytes that the cluster's objects need on each manager. 0 on workers.
+	MemoryNeed uint64 `protobuf:"varint,34,opt,name=memory_need,json=memoryNeed,proto3" json:"memory_need,omitempty"`
+	// Limit of memory_need. 0 on workers, and below feature level 4.
+	MemoryBudget uint64 `protobuf:"varint,35,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
+	// Set if memory_need is at least 80 % of memory_budget. It names the largest service.
+	MemoryWarning string `protobuf:"bytes,36,opt,name=memory_warning,json=memoryWarning,proto3" json:"memory_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1225,6 +1231,27 @@ func (x *InfoResponse) GetIpv6Only() bool {
 		return x.Ipv6Only
 	}
 	return false
+}
+
+func (x *InfoResponse) GetMemoryNeed() uint64 {
+	if x != nil {
+		return x.MemoryNeed
+	}
+	return 0
+}
+
+func (x *InfoResponse) GetMemoryBudget() uint64 {
+	if x != nil {
+		return x.MemoryBudget
+	}
+	return 0
+}
+
+func (x *InfoResponse) GetMemoryWarning() string {
+	if x != nil {
+		return x.MemoryWarning
+	}
+	return ""
 }
 
 type LogsRequest struct {
@@ -3203,7 +3230,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\x10\n" +
 	"\x0eUnlockResponse\"\r\n" +
-	"\vInfoRequest\"\xb5\a\n" +
+	"\vInfoRequest\"\xa2\b\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -3238,7 +3265,11 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\bautolock\x18\x1e \x01(\bR\bautolock\x12\x16\n" +
 	"\x06locked\x18\x1f \x01(\bR\x06locked\x12\x10\n" +
 	"\x03nat\x18  \x01(\tR\x03nat\x12\x1b\n" +
-	"\tipv6_only\x18! \x01(\bR\bipv6Only\"\xb1\x01\n" +
+	"\tipv6_only\x18! \x01(\bR\bipv6Only\x12\x1f\n" +
+	"\vmemory_need\x18\" \x01(\x04R\n" +
+	"memoryNeed\x12#\n" +
+	"\rmemory_budget\x18# \x01(\x04R\fmemoryBudget\x12%\n" +
+	"\x0ememory_warning\x18$ \x01(\tR\rmemoryWarning\"\xb1\x01\n" +
 	"\vLogsRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +

@@ -1606,7 +1606,9 @@ type NodeDescription struct {
 	// The node can balance virtual addresses by least connections.
 	LeastForVips bool `protobuf:"varint,22,opt,name=least_for_vips,json=leastForVips,proto3" json:"least_for_vips,omitempty"`
 	// MAC address of the interface with the data path address. Empty: it has none.
-	Mac           []byte `protobuf:"bytes,23,opt,name=mac,proto3" json:"mac,omitempty"`
+	Mac []byte `protobuf:"bytes,23,opt,name=mac,proto3" json:"mac,omitempty"`
+	// Bytes that the daemon may use: the host's memory, or the limit of its cgroup if that is lower.
+	DaemonMemory  uint64 `protobuf:"varint,24,opt,name=daemon_memory,json=daemonMemory,proto3" json:"daemon_memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1800,6 +1802,13 @@ func (x *NodeDescription) GetMac() []byte {
 		return x.Mac
 	}
 	return nil
+}
+
+func (x *NodeDescription) GetDaemonMemory() uint64 {
+	if x != nil {
+		return x.DaemonMemory
+	}
+	return 0
 }
 
 // NodeStatus is the liveness of a node.
@@ -3487,7 +3496,9 @@ type Service struct {
 	// Progress towards the current spec. The managers compute it for each answer. It is not stored.
 	Status *ServiceStatus `protobuf:"bytes,11,opt,name=status,proto3" json:"status,omitempty"`
 	// Revision in which spec was last changed. 0: it is not known.
-	SpecUpdated   uint64 `protobuf:"varint,12,opt,name=spec_updated,json=specUpdated,proto3" json:"spec_updated,omitempty"`
+	SpecUpdated uint64 `protobuf:"varint,12,opt,name=spec_updated,json=specUpdated,proto3" json:"spec_updated,omitempty"`
+	// Slots that have finished the present run of a replicated job, and whose tasks were deleted. In ascending order.
+	Finished      []*FinishedSlots `protobuf:"bytes,13,rep,name=finished,proto3" json:"finished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3606,6 +3617,77 @@ func (x *Service) GetSpecUpdated() uint64 {
 	return 0
 }
 
+func (x *Service) GetFinished() []*FinishedSlots {
+	if x != nil {
+		return x.Finished
+	}
+	return nil
+}
+
+// FinishedSlots are consecutive slots of a job with the same result.
+type FinishedSlots struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of the first slot.
+	First uint32 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	// Number of the last slot.
+	Last uint32 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	// They have failed for good. Otherwise they have succeeded.
+	Failed        bool `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishedSlots) Reset() {
+	*x = FinishedSlots{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishedSlots) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishedSlots) ProtoMessage() {}
+
+func (x *FinishedSlots) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishedSlots.ProtoReflect.Descriptor instead.
+func (*FinishedSlots) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *FinishedSlots) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *FinishedSlots) GetLast() uint32 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *FinishedSlots) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
 // ServiceStatus is the progress of a service towards its current spec.
 type ServiceStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3634,7 +3716,7 @@ type ServiceStatus struct {
 
 func (x *ServiceStatus) Reset() {
 	*x = ServiceStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3728,7 @@ func (x *ServiceStatus) String() string {
 func (*ServiceStatus) ProtoMessage() {}
 
 func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3741,7 @@ func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceStatus.ProtoReflect.Descriptor instead.
 func (*ServiceStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ServiceStatus) GetConverged() bool {
@@ -3741,7 +3823,7 @@ type ServiceProblem struct {
 
 func (x *ServiceProblem) Reset() {
 	*x = ServiceProblem{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3753,7 +3835,7 @@ func (x *ServiceProblem) String() string {
 func (*ServiceProblem) ProtoMessage() {}
 
 func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3766,7 +3848,7 @@ func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceProblem.ProtoReflect.Descriptor instead.
 func (*ServiceProblem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ServiceProblem) GetReason() string {
@@ -3837,7 +3919,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +3931,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +3944,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RestartPolicy) GetCondition() RestartCondition {
@@ -3921,7 +4003,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3933,7 +4015,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3946,7 +4028,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HealthCheck) GetCommand() []string {
@@ -4027,7 +4109,7 @@ type DNSConfig struct {
 
 func (x *DNSConfig) Reset() {
 	*x = DNSConfig{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4039,7 +4121,7 @@ func (x *DNSConfig) String() string {
 func (*DNSConfig) ProtoMessage() {}
 
 func (x *DNSConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4052,7 +4134,7 @@ func (x *DNSConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSConfig.ProtoReflect.Descriptor instead.
 func (*DNSConfig) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DNSConfig) GetServers() [][]byte {
@@ -4089,7 +4171,7 @@ type HostEntry struct {
 
 func (x *HostEntry) Reset() {
 	*x = HostEntry{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4183,7 @@ func (x *HostEntry) String() string {
 func (*HostEntry) ProtoMessage() {}
 
 func (x *HostEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4196,7 @@ func (x *HostEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostEntry.ProtoReflect.Descriptor instead.
 func (*HostEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HostEntry) GetName() string {
@@ -4150,7 +4232,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4162,7 +4244,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4175,7 +4257,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -4237,7 +4319,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4331,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4344,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Container) GetImage() string {
@@ -4357,7 +4439,7 @@ type Device struct {
 
 func (x *Device) Reset() {
 	*x = Device{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4369,7 +4451,7 @@ func (x *Device) String() string {
 func (*Device) ProtoMessage() {}
 
 func (x *Device) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4382,7 +4464,7 @@ func (x *Device) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Device.ProtoReflect.Descriptor instead.
 func (*Device) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Device) GetSource() string {
@@ -4419,7 +4501,7 @@ type LogLimits struct {
 
 func (x *LogLimits) Reset() {
 	*x = LogLimits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4513,7 @@ func (x *LogLimits) String() string {
 func (*LogLimits) ProtoMessage() {}
 
 func (x *LogLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4526,7 @@ func (x *LogLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLimits.ProtoReflect.Descriptor instead.
 func (*LogLimits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LogLimits) GetMaxSizeBytes() uint64 {
@@ -4482,7 +4564,7 @@ type ImageCheck struct {
 
 func (x *ImageCheck) Reset() {
 	*x = ImageCheck{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4494,7 +4576,7 @@ func (x *ImageCheck) String() string {
 func (*ImageCheck) ProtoMessage() {}
 
 func (x *ImageCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4507,7 +4589,7 @@ func (x *ImageCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageCheck.ProtoReflect.Descriptor instead.
 func (*ImageCheck) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ImageCheck) GetOff() bool {
@@ -4577,7 +4659,7 @@ type SecretRef struct {
 
 func (x *SecretRef) Reset() {
 	*x = SecretRef{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4589,7 +4671,7 @@ func (x *SecretRef) String() string {
 func (*SecretRef) ProtoMessage() {}
 
 func (x *SecretRef) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4602,7 +4684,7 @@ func (x *SecretRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRef.ProtoReflect.Descriptor instead.
 func (*SecretRef) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SecretRef) GetKind() SecretKind {
@@ -4724,7 +4806,7 @@ type TaskSpec struct {
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +4818,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +4831,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TaskSpec) GetCommand() []string {
@@ -4947,7 +5029,7 @@ type NodeLossPolicy struct {
 
 func (x *NodeLossPolicy) Reset() {
 	*x = NodeLossPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4959,7 +5041,7 @@ func (x *NodeLossPolicy) String() string {
 func (*NodeLossPolicy) ProtoMessage() {}
 
 func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4972,7 +5054,7 @@ func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLossPolicy.ProtoReflect.Descriptor instead.
 func (*NodeLossPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NodeLossPolicy) GetAction() NodeLossAction {
@@ -5002,7 +5084,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5014,7 +5096,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5027,7 +5109,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -5059,7 +5141,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5071,7 +5153,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5084,7 +5166,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -5121,7 +5203,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5215,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5228,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -5178,7 +5260,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5272,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5285,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Ulimit) GetName() string {
@@ -5246,7 +5328,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5258,7 +5340,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5271,7 +5353,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -5348,7 +5430,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5442,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5455,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Mount) GetType() MountType {
@@ -5470,7 +5552,7 @@ type VolumeOptions struct {
 
 func (x *VolumeOptions) Reset() {
 	*x = VolumeOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5482,7 +5564,7 @@ func (x *VolumeOptions) String() string {
 func (*VolumeOptions) ProtoMessage() {}
 
 func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5495,7 +5577,7 @@ func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOptions.ProtoReflect.Descriptor instead.
 func (*VolumeOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *VolumeOptions) GetLabels() map[string]string {
@@ -5545,7 +5627,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5557,7 +5639,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5570,7 +5652,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -5631,7 +5713,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5643,7 +5725,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5656,7 +5738,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -5752,13 +5834,15 @@ type Task struct {
 	Displaced bool `protobuf:"varint,19,opt,name=displaced,proto3" json:"displaced,omitempty"`
 	// Labels of the service at the task's creation, if TaskSpec.templates is set.
 	ServiceLabels map[string]string `protobuf:"bytes,20,rep,name=service_labels,json=serviceLabels,proto3" json:"service_labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Restart attempts of deleted tasks with the same slot and spec_version. Each is counted in only one task.
+	Attempts      []*Attempts `protobuf:"bytes,21,rep,name=attempts,proto3" json:"attempts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5770,7 +5854,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5783,7 +5867,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Task) GetId() string {
@@ -5926,6 +6010,68 @@ func (x *Task) GetServiceLabels() map[string]string {
 	return nil
 }
 
+func (x *Task) GetAttempts() []*Attempts {
+	if x != nil {
+		return x.Attempts
+	}
+	return nil
+}
+
+// Attempts counts tasks that have ended by themselves.
+type Attempts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of tasks.
+	Count uint64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// End of the last of them.
+	Last          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Attempts) Reset() {
+	*x = Attempts{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Attempts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Attempts) ProtoMessage() {}
+
+func (x *Attempts) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Attempts.ProtoReflect.Descriptor instead.
+func (*Attempts) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *Attempts) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Attempts) GetLast() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
 // Slot has what one slot of a replicated service keeps from one task to the next.
 type Slot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5949,7 +6095,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5961,7 +6107,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5974,7 +6120,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Slot) GetId() string {
@@ -6039,7 +6185,7 @@ type SlotAddr struct {
 
 func (x *SlotAddr) Reset() {
 	*x = SlotAddr{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6051,7 +6197,7 @@ func (x *SlotAddr) String() string {
 func (*SlotAddr) ProtoMessage() {}
 
 func (x *SlotAddr) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6064,7 +6210,7 @@ func (x *SlotAddr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
 func (*SlotAddr) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SlotAddr) GetNetwork() string {
@@ -6094,7 +6240,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6106,7 +6252,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6119,7 +6265,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -6157,7 +6303,7 @@ type ClusterSpec struct {
 	TaskHistory uint32 `protobuf:"varint,7,opt,name=task_history,json=taskHistory,proto3" json:"task_history,omitempty"`
 	// Settings for encrypted networks.
 	Encryption *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	// Bytes that the cluster's objects may need on each manager, from 16 MiB to 1 TiB. 0: 320 MiB.
+	// Bytes that the cluster's objects may need on each manager, from 16 MiB to 1 TiB. 0: derived from their memory.
 	MemoryBudget  uint64 `protobuf:"varint,9,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6165,7 +6311,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6323,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6336,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -6271,7 +6417,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6283,7 +6429,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6296,7 +6442,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -6345,7 +6491,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6503,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6516,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -6442,7 +6588,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6454,7 +6600,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6467,7 +6613,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -6504,7 +6650,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6662,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6675,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -6580,7 +6726,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6592,7 +6738,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6605,7 +6751,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -6655,14 +6801,16 @@ type Cluster struct {
 	// Admin certificates without a record are refused. They were issued below feature level 3.
 	UnlistedCertsRevoked bool `protobuf:"varint,40,opt,name=unlisted_certs_revoked,json=unlistedCertsRevoked,proto3" json:"unlisted_certs_revoked,omitempty"`
 	// Last restore or forced new cluster. Absent: there was none at feature level 4 or above.
-	Recovery      *RecoveryState `protobuf:"bytes,50,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	Recovery *RecoveryState `protobuf:"bytes,50,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// Lower bound of the default memory budget, in bytes. It covers what the cluster needed at its upgrade.
+	BudgetFloor   uint64 `protobuf:"varint,60,opt,name=budget_floor,json=budgetFloor,proto3" json:"budget_floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6674,7 +6822,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6687,7 +6835,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Cluster) GetId() string {
@@ -6795,6 +6943,13 @@ func (x *Cluster) GetRecovery() *RecoveryState {
 	return nil
 }
 
+func (x *Cluster) GetBudgetFloor() uint64 {
+	if x != nil {
+		return x.BudgetFloor
+	}
+	return 0
+}
+
 // RecoveryState describes the last recovery of a cluster. After it, each node reports the addresses that it knows.
 type RecoveryState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6814,7 +6969,7 @@ type RecoveryState struct {
 
 func (x *RecoveryState) Reset() {
 	*x = RecoveryState{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6826,7 +6981,7 @@ func (x *RecoveryState) String() string {
 func (*RecoveryState) ProtoMessage() {}
 
 func (x *RecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6839,7 +6994,7 @@ func (x *RecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
 func (*RecoveryState) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RecoveryState) GetRevision() uint64 {
@@ -6890,7 +7045,7 @@ type FormerManager struct {
 
 func (x *FormerManager) Reset() {
 	*x = FormerManager{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6902,7 +7057,7 @@ func (x *FormerManager) String() string {
 func (*FormerManager) ProtoMessage() {}
 
 func (x *FormerManager) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6915,7 +7070,7 @@ func (x *FormerManager) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
 func (*FormerManager) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FormerManager) GetNode() string {
@@ -6947,7 +7102,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6959,7 +7114,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6972,7 +7127,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Origin) GetFrom() string {
@@ -7031,7 +7186,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7043,7 +7198,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7056,7 +7211,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ClusterView) GetId() string {
@@ -7169,7 +7324,7 @@ type FloatingSpec struct {
 
 func (x *FloatingSpec) Reset() {
 	*x = FloatingSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7181,7 +7336,7 @@ func (x *FloatingSpec) String() string {
 func (*FloatingSpec) ProtoMessage() {}
 
 func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7194,7 +7349,7 @@ func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingSpec.ProtoReflect.Descriptor instead.
 func (*FloatingSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FloatingSpec) GetName() string {
@@ -7251,7 +7406,7 @@ type FloatingAddress struct {
 
 func (x *FloatingAddress) Reset() {
 	*x = FloatingAddress{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7263,7 +7418,7 @@ func (x *FloatingAddress) String() string {
 func (*FloatingAddress) ProtoMessage() {}
 
 func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7276,7 +7431,7 @@ func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
 func (*FloatingAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FloatingAddress) GetId() string {
@@ -7331,7 +7486,7 @@ type FloatingMove struct {
 
 func (x *FloatingMove) Reset() {
 	*x = FloatingMove{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7343,7 +7498,7 @@ func (x *FloatingMove) String() string {
 func (*FloatingMove) ProtoMessage() {}
 
 func (x *FloatingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7356,7 +7511,7 @@ func (x *FloatingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
 func (*FloatingMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FloatingMove) GetNumber() uint64 {
@@ -7408,7 +7563,7 @@ type FloatingReport struct {
 
 func (x *FloatingReport) Reset() {
 	*x = FloatingReport{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7420,7 +7575,7 @@ func (x *FloatingReport) String() string {
 func (*FloatingReport) ProtoMessage() {}
 
 func (x *FloatingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7433,7 +7588,7 @@ func (x *FloatingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
 func (*FloatingReport) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FloatingReport) GetAddress() string {
@@ -7503,7 +7658,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7515,7 +7670,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7528,7 +7683,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -7625,7 +7780,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7637,7 +7792,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7650,7 +7805,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Sandbox) GetId() string {
@@ -7766,7 +7921,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7778,7 +7933,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7791,7 +7946,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -7836,7 +7991,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7848,7 +8003,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7861,7 +8016,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Claim) GetOwner() string {
@@ -7924,7 +8079,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7936,7 +8091,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7949,7 +8104,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -7995,7 +8150,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8007,7 +8162,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8020,7 +8175,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Difference) GetPart() string {
@@ -8061,7 +8216,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8073,7 +8228,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8086,7 +8241,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -8139,7 +8294,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x06\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -8167,7 +8322,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x11wireguard_pub_key\x18\x14 \x01(\fB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x0fwireguardPubKey\x120\n" +
 	"\x0fleast_for_ports\x18\x15 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\rleastForPorts\x12.\n" +
 	"\x0eleast_for_vips\x18\x16 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\fleastForVips\x12\x1a\n" +
-	"\x03mac\x18\x17 \x01(\fB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\x03mac\"\x95\x02\n" +
+	"\x03mac\x18\x17 \x01(\fB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\x03mac\x12-\n" +
+	"\rdaemon_memory\x18\x18 \x01(\x04B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\fdaemonMemory\"\x95\x02\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -8328,7 +8484,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x128\n" +
 	"\tcompleted\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tcompleted\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12'\n" +
-	"\fspec_version\x18\x05 \x01(\x04B\x04\x90\xb5\x18\x04R\vspecVersion\"\xf2\x03\n" +
+	"\fspec_version\x18\x05 \x01(\x04B\x04\x90\xb5\x18\x04R\vspecVersion\"\xb0\x04\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -8342,7 +8498,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bremoving\x18\n" +
 	" \x01(\bR\bremoving\x12<\n" +
 	"\x06status\x18\v \x01(\v2\x1a.swarmnet.v1.ServiceStatusB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\x06status\x12+\n" +
-	"\fspec_updated\x18\f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\"\x90\x02\n" +
+	"\fspec_updated\x18\f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12<\n" +
+	"\bfinished\x18\r \x03(\v2\x1a.swarmnet.v1.FinishedSlotsB\x04\x90\xb5\x18\x05R\bfinished\"Q\n" +
+	"\rFinishedSlots\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
+	"\x06failed\x18\x03 \x01(\bR\x06failed\"\x90\x02\n" +
 	"\rServiceStatus\x12\x1c\n" +
 	"\tconverged\x18\x01 \x01(\bR\tconverged\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\rR\arunning\x12\x18\n" +
@@ -8528,7 +8689,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03err\x18\x04 \x01(\tR\x03err\x12\x1b\n" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
-	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xfa\x06\n" +
+	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xb7\a\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -8552,10 +8713,14 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06member\x18\x11 \x01(\tR\x06member\x12<\n" +
 	"\tconnected\x18\x12 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\tconnected\x12&\n" +
 	"\tdisplaced\x18\x13 \x01(\bB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tdisplaced\x12Q\n" +
-	"\x0eservice_labels\x18\x14 \x03(\v2$.swarmnet.v1.Task.ServiceLabelsEntryB\x04\x90\xb5\x18\x04R\rserviceLabels\x1a@\n" +
+	"\x0eservice_labels\x18\x14 \x03(\v2$.swarmnet.v1.Task.ServiceLabelsEntryB\x04\x90\xb5\x18\x04R\rserviceLabels\x12;\n" +
+	"\battempts\x18\x15 \x03(\v2\x15.swarmnet.v1.AttemptsB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\battempts\x1a@\n" +
 	"\x12ServiceLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc4\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
+	"\bAttempts\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12.\n" +
+	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xc4\x01\n" +
 	"\x04Slot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -8612,7 +8777,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"FormerRoot\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x14\n" +
-	"\x05cross\x18\x02 \x01(\fR\x05cross\"\xdf\x05\n" +
+	"\x05cross\x18\x02 \x01(\fR\x05cross\"\x88\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -8630,7 +8795,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vunlock_keys\x18\x1f \x03(\tB\b\x90\xb5\x18\x03ص\x18\x01R\n" +
 	"unlockKeys\x12:\n" +
 	"\x16unlisted_certs_revoked\x18( \x01(\bB\x04\x90\xb5\x18\x03R\x14unlistedCertsRevoked\x12<\n" +
-	"\brecovery\x182 \x01(\v2\x1a.swarmnet.v1.RecoveryStateB\x04\x90\xb5\x18\x04R\brecovery\"\xbf\x01\n" +
+	"\brecovery\x182 \x01(\v2\x1a.swarmnet.v1.RecoveryStateB\x04\x90\xb5\x18\x04R\brecovery\x12'\n" +
+	"\fbudget_floor\x18< \x01(\x04B\x04\x90\xb5\x18\x05R\vbudgetFloor\"\xbf\x01\n" +
 	"\rRecoveryState\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12,\n" +
 	"\x03due\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x14\n" +
@@ -8890,7 +9056,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -8936,80 +9102,82 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*VIP)(nil),                   // 41: swarmnet.v1.VIP
 	(*UpdateStatus)(nil),          // 42: swarmnet.v1.UpdateStatus
 	(*Service)(nil),               // 43: swarmnet.v1.Service
-	(*ServiceStatus)(nil),         // 44: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 45: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 46: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 47: swarmnet.v1.HealthCheck
-	(*DNSConfig)(nil),             // 48: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 49: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 50: swarmnet.v1.Placement
-	(*Container)(nil),             // 51: swarmnet.v1.Container
-	(*Device)(nil),                // 52: swarmnet.v1.Device
-	(*LogLimits)(nil),             // 53: swarmnet.v1.LogLimits
-	(*ImageCheck)(nil),            // 54: swarmnet.v1.ImageCheck
-	(*SecretRef)(nil),             // 55: swarmnet.v1.SecretRef
-	(*TaskSpec)(nil),              // 56: swarmnet.v1.TaskSpec
-	(*NodeLossPolicy)(nil),        // 57: swarmnet.v1.NodeLossPolicy
-	(*Resources)(nil),             // 58: swarmnet.v1.Resources
-	(*Limits)(nil),                // 59: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 60: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 61: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 62: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 63: swarmnet.v1.Mount
-	(*VolumeOptions)(nil),         // 64: swarmnet.v1.VolumeOptions
-	(*TmpfsOptions)(nil),          // 65: swarmnet.v1.TmpfsOptions
-	(*TaskStatus)(nil),            // 66: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 67: swarmnet.v1.Task
-	(*Slot)(nil),                  // 68: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 69: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 70: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 71: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 72: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 73: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 74: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 75: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 76: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 77: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 78: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 79: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 80: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 81: swarmnet.v1.ClusterView
-	(*FloatingSpec)(nil),          // 82: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),       // 83: swarmnet.v1.FloatingAddress
-	(*FloatingMove)(nil),          // 84: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 85: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 86: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 87: swarmnet.v1.Sandbox
-	(*Adoption)(nil),              // 88: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 89: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 90: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 91: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 92: swarmnet.v1.Encryption
-	nil,                           // 93: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 94: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 95: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 96: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 97: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 98: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 99: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 100: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 101: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 102: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 103: swarmnet.v1.FloatingSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 104: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 105: google.protobuf.Duration
+	(*FinishedSlots)(nil),         // 44: swarmnet.v1.FinishedSlots
+	(*ServiceStatus)(nil),         // 45: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 46: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 47: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 48: swarmnet.v1.HealthCheck
+	(*DNSConfig)(nil),             // 49: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 50: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 51: swarmnet.v1.Placement
+	(*Container)(nil),             // 52: swarmnet.v1.Container
+	(*Device)(nil),                // 53: swarmnet.v1.Device
+	(*LogLimits)(nil),             // 54: swarmnet.v1.LogLimits
+	(*ImageCheck)(nil),            // 55: swarmnet.v1.ImageCheck
+	(*SecretRef)(nil),             // 56: swarmnet.v1.SecretRef
+	(*TaskSpec)(nil),              // 57: swarmnet.v1.TaskSpec
+	(*NodeLossPolicy)(nil),        // 58: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 59: swarmnet.v1.Resources
+	(*Limits)(nil),                // 60: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 61: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 62: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 63: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 64: swarmnet.v1.Mount
+	(*VolumeOptions)(nil),         // 65: swarmnet.v1.VolumeOptions
+	(*TmpfsOptions)(nil),          // 66: swarmnet.v1.TmpfsOptions
+	(*TaskStatus)(nil),            // 67: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 68: swarmnet.v1.Task
+	(*Attempts)(nil),              // 69: swarmnet.v1.Attempts
+	(*Slot)(nil),                  // 70: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 71: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 72: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 73: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 74: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 75: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 76: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 77: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 78: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 79: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 80: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 81: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 82: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 83: swarmnet.v1.ClusterView
+	(*FloatingSpec)(nil),          // 84: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 85: swarmnet.v1.FloatingAddress
+	(*FloatingMove)(nil),          // 86: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 87: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 88: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 89: swarmnet.v1.Sandbox
+	(*Adoption)(nil),              // 90: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 91: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 92: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 93: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 94: swarmnet.v1.Encryption
+	nil,                           // 95: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 96: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 97: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 98: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 99: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 100: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 101: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 102: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 103: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 104: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 105: swarmnet.v1.FloatingSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 106: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 107: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	104, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	104, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	93,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	106, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	106, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	95,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	58,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	59,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	104, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	104, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	106, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	106, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -9022,164 +9190,167 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	8,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	23,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	23,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	94,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	95,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	96,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	96,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	97,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	98,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	31,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	23,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	23,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	97,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	99,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	24,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	32,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	33,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
 	24,  // 32: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
 	23,  // 33: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	48,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	49,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
 	35,  // 35: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
 	14,  // 36: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
 	13,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	8,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	9,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	105, // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	107, // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	10,  // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	11,  // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	105, // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	98,  // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	107, // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	100, // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 45: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	56,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	57,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	38,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	5,   // 48: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
 	37,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	39,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	39,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	105, // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	107, // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	6,   // 53: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
 	7,   // 54: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
 	12,  // 55: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	104, // 56: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	104, // 57: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	106, // 56: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	106, // 57: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	24,  // 58: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	40,  // 59: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	40,  // 60: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
 	41,  // 61: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
 	37,  // 62: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
 	42,  // 63: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	44,  // 64: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	45,  // 65: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	13,  // 66: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	15,  // 67: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	105, // 68: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	105, // 69: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	105, // 70: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	105, // 71: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	105, // 72: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	105, // 73: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	17,  // 74: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	52,  // 75: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	53,  // 76: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	54,  // 77: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	105, // 78: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	105, // 79: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	105, // 80: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	105, // 81: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 82: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	99,  // 83: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	48,  // 84: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	49,  // 85: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	46,  // 86: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	50,  // 87: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	47,  // 88: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	105, // 89: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	60,  // 90: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	61,  // 91: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	100, // 92: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	62,  // 93: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	63,  // 94: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	51,  // 95: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	57,  // 96: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	55,  // 97: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	19,  // 98: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	105, // 99: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	59,  // 100: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	58,  // 101: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 102: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	65,  // 103: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	64,  // 104: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	101, // 105: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 106: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	104, // 107: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 108: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	24,  // 109: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	56,  // 110: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	38,  // 111: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	37,  // 112: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 113: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	66,  // 114: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	104, // 115: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	104, // 116: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	38,  // 117: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	102, // 118: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	24,  // 119: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	69,  // 120: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 121: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 122: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	70,  // 123: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	105, // 124: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	105, // 125: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	105, // 126: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	105, // 127: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	92,  // 128: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 129: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 130: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	104, // 131: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	104, // 132: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	76,  // 133: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 134: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	71,  // 135: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	72,  // 136: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	74,  // 137: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	104, // 138: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	73,  // 139: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	75,  // 140: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	78,  // 141: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	104, // 142: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	79,  // 143: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	74,  // 144: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	105, // 145: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	34,  // 146: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	92,  // 147: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 148: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	83,  // 149: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	103, // 150: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 151: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	82,  // 152: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	84,  // 153: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	85,  // 154: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	104, // 155: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	104, // 156: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	56,  // 157: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 158: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	38,  // 159: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	37,  // 160: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 161: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	86,  // 162: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	35,  // 163: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	37,  // 164: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 165: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	66,  // 166: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	104, // 167: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	104, // 168: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	88,  // 169: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	89,  // 170: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	37,  // 171: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	91,  // 172: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	29,  // 173: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	105, // 174: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	175, // [175:175] is the sub-list for method output_type
-	175, // [175:175] is the sub-list for method input_type
-	175, // [175:175] is the sub-list for extension type_name
-	175, // [175:175] is the sub-list for extension extendee
-	0,   // [0:175] is the sub-list for field type_name
+	45,  // 64: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	44,  // 65: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
+	46,  // 66: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 67: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	15,  // 68: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	107, // 69: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	107, // 70: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	107, // 71: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	107, // 72: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	107, // 73: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	107, // 74: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	17,  // 75: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	53,  // 76: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	54,  // 77: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	55,  // 78: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	107, // 79: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	107, // 80: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	107, // 81: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	107, // 82: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 83: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	101, // 84: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	49,  // 85: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	50,  // 86: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	47,  // 87: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	51,  // 88: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	48,  // 89: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	107, // 90: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	61,  // 91: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	62,  // 92: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	102, // 93: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	63,  // 94: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	64,  // 95: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	52,  // 96: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	58,  // 97: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	56,  // 98: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	19,  // 99: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	107, // 100: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	60,  // 101: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	59,  // 102: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 103: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	66,  // 104: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	65,  // 105: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	103, // 106: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 107: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	106, // 108: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 109: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	24,  // 110: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	57,  // 111: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	38,  // 112: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	37,  // 113: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 114: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	67,  // 115: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	106, // 116: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	106, // 117: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	38,  // 118: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	104, // 119: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	69,  // 120: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	106, // 121: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 122: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	71,  // 123: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 124: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 125: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	72,  // 126: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	107, // 127: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	107, // 128: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	107, // 129: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	107, // 130: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	94,  // 131: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 132: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 133: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	106, // 134: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	106, // 135: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	78,  // 136: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 137: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	73,  // 138: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	74,  // 139: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	76,  // 140: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	106, // 141: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	75,  // 142: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	77,  // 143: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	80,  // 144: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	106, // 145: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	81,  // 146: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	76,  // 147: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	107, // 148: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	34,  // 149: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	94,  // 150: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 151: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	85,  // 152: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	105, // 153: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 154: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	84,  // 155: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	86,  // 156: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	87,  // 157: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	106, // 158: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	106, // 159: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	57,  // 160: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 161: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	38,  // 162: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	37,  // 163: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 164: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	88,  // 165: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	35,  // 166: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	37,  // 167: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 168: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	67,  // 169: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	106, // 170: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	106, // 171: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	90,  // 172: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	91,  // 173: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	37,  // 174: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	93,  // 175: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	29,  // 176: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	107, // 177: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	178, // [178:178] is the sub-list for method output_type
+	178, // [178:178] is the sub-list for method input_type
+	178, // [178:178] is the sub-list for extension type_name
+	178, // [178:178] is the sub-list for extension extendee
+	0,   // [0:178] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -9189,7 +9360,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[39].OneofWrappers = []any{
+	file_swarmnet_v1_objects_proto_msgTypes[40].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),
 	}
 	type x struct{}
@@ -9198,7 +9369,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   81,
+			NumMessages:   83,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

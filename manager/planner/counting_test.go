@@ -1,0 +1,164 @@
+package planner
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// end ends all running tasks, those of the failing slots with a failure. It returns their slots.
+func (l *large) end(failing func(slot uint32) bool) (slots []uint32) {
+	l.settle()
+	var cmds []state.Command
+	for t := range l.s.Shared().TasksByNode(nodeID("0")) {
+		if t.Status.State != swarmnet.TaskRunning {
+			continue
+		}
+		status := swarmnet.TaskStatus{State: swarmnet.TaskComplete}
+		if failing(t.Slot) {
+			status.State = swarmnet.TaskFailed
+		}
+		cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Status: status})
+		slots = append(slots, t.Slot)
+	}
+	l.apply(cmds...)
+	l.settle()
+	return slots
+}
+
+func always(uint32) bool { return true }
+func never(uint32) bool  { return false }
+
+// changeLeader continues with nothing but a snapshot.
+func (l *large) changeLeader() {
+	var b bytes.Buffer
+	must(l.s.Snapshot().WriteTo(&b))
+	l.s, l.follower = must(state.Restore(&b)), Follower{}
+}
+
+// oneService returns a cluster of one node at a feature level, with a service that has no network.
+func oneService(t *testing.T, level uint32, spec swarmnet.ServiceSpec) (*large, swarmnet.Service) {
+	l := newLarge(t, 1, 0, 0)
+	l.apply(state.RaiseLevel{Level: level})
+	spec.Name, spec.Task.Command = "a", []string{"x"}
+	v := swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("a")), Spec: spec}
+	l.apply(state.CreateService{Service: v})
+	return l, v
+}
+
+func restarting(attempts uint32, window time.Duration) swarmnet.ServiceSpec {
+	policy := swarmnet.RestartPolicy{Condition: swarmnet.RestartAny, MaxAttempts: attempts, Window: window}
+	return swarmnet.ServiceSpec{Replicas: 1, Task: swarmnet.TaskSpec{Restart: policy}}
+}
+
+// A cluster that is upgraded at any time restarts a task exactly when one of level 4 does.
+func TestCountedAttemptsAgreeWithStoredOnes(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		window := time.Duration(rapid.IntRange(0, 2).Draw(r, "window")) * 10 * time.Second
+		spec := restarting(rapid.Uint32Range(4, 12).Draw(r, "attempts"), window)
+		if rapid.Bool().Draw(r, "global") {
+			spec.Mode, spec.Replicas = swarmnet.Global, 0
+		}
+		stored, _ := oneService(t, 4, spec)
+		counted, _ := oneService(t, 4, spec)
+		upgrade := rapid.IntRange(0, 15).Draw(r, "upgrade")
+		for i := range 25 {
+			if i == upgrade {
+				counted.apply(state.RaiseLevel{Level: swarmnet.CountingLevel})
+			}
+			stored.now = stored.now.Add(time.Duration(rapid.IntRange(0, 2).Draw(r, "pause")) * time.Second)
+			counted.now = stored.now
+			if want, got := stored.end(always), counted.end(always); len(got) != len(want) {
+				r.Fatalf("in step %d, %d tasks ran, want %d", i, len(got), len(want))
+			}
+		}
+		if n := counted.s.TaskCount(); n > 6 {
+			r.Errorf("%d tasks are stored", n)
+		}
+		for task := range stored.s.Tasks() {
+			if task.Attempts != nil {
+				r.Errorf("older managers would have another hash for %s", task)
+			}
+		}
+	})
+}
+
+func TestManyAttemptsTakeLittleRoom(t *testing.T) {
+	for _, window := range []time.Duration{0, 10 * time.Minute} {
+		l, _ := oneService(t, swarmnet.CountingLevel, restarting(300, window))
+		begin, ran := l.now, 0
+		for range 310 {
+			ran += len(l.end(always))
+			l.now = l.now.Add(time.Second)
+		}
+		l.changeLeader()
+		ran += len(l.end(always))
+		entries := 0
+		for task := range l.s.Tasks() {
+			entries += len(task.Attempts)
+		}
+		if ran != 301 || l.s.TaskCount() != 6 || entries > 66 {
+			t.Errorf("window %s: %d tasks ran, and %d are stored with %d counts", window, ran, l.s.TaskCount(), entries)
+		}
+		if window == 0 {
+			continue
+		}
+		l.now = Run(l.s, l.now, time.Time{}).Next
+		if wait := l.now.Sub(begin); wait < window || wait > window+window/64 || len(l.end(always)) != 1 {
+			t.Errorf("no restart when the window has passed: the next plan is due after %s", wait)
+		}
+	}
+}
+
+func TestLongJobCountsItsSlots(t *testing.T) {
+	const total, concurrent = limits.JobHistory + 400, 200
+	spec := swarmnet.ServiceSpec{Mode: swarmnet.ReplicatedJob, Replicas: total, MaxConcurrent: concurrent}
+	spec.Task.Restart.Condition = swarmnet.RestartNone
+	l, v := oneService(t, 4, spec)
+	run := func(what string, failing func(uint32) bool, wantRuns int, completed uint32) {
+		t.Helper()
+		l.apply(state.UpdateService{ID: v.ID, Spec: v.Spec})
+		var ran []uint32
+		for slots := l.end(failing); slots != nil && len(ran) <= total; slots = l.end(failing) {
+			ran = append(ran, slots...)
+		}
+		slices.Sort(ran)
+		if len(ran) != wantRuns || len(slices.Compact(ran)) != wantRuns {
+			t.Fatalf("%s: %d tasks ran, want %d in different slots", what, len(ran), wantRuns)
+		}
+		now, _ := l.s.Service(v.ID)
+		st, done := orchestrator.StatusIn(l.s, now), completed == v.Spec.Replicas
+		if st.Completed != completed || st.Converged != done || !done && len(st.Problems) == 0 {
+			t.Fatalf("%s: %+v, want %d completions", what, st, completed)
+		}
+		if l.s.Level() < swarmnet.CountingLevel && now.Finished != nil {
+			t.Fatalf("%s: older managers would have another hash", what)
+		}
+		if l.s.Level() >= swarmnet.CountingLevel && (l.s.TaskCount() > limits.JobHistory || len(now.Finished) > 2) {
+			t.Fatalf("%s: %d tasks and %d ranges are stored", what, l.s.TaskCount(), len(now.Finished))
+		}
+	}
+	run("level 4", never, total, total)
+	l.apply(state.RaiseLevel{Level: swarmnet.CountingLevel})
+	run("the upgrade", never, 0, total)
+	l.changeLeader()
+	run("another leader", never, 0, total)
+	v.Spec.Replicas = 100
+	run("fewer replicas", never, 0, 100)
+	v.Spec.Replicas = total
+	run("more replicas", func(slot uint32) bool { return slot == 150 }, total-100, total-1)
+	v.Spec.Replicas = 100
+	run("without the failure", never, 0, 100)
+	v.Spec.Replicas, v.Spec.Task.Env = total, []string{"RUN=2"}
+	run("a new run that fails", always, total, 0)
+	v.Spec.Replicas = 100
+	run("only counted failures", never, 0, 0)
+}

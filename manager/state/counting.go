@@ -1,0 +1,109 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// windowParts bounds the entries of Task.Attempts. From that many on, attempts in the same part of the restart window
+// share an entry. They then count for at most one part too long, so a slot never gets more restarts than allowed.
+const windowParts = 64
+
+// Counting reports whether the change only counts a deleted task in another object. Such a change is bookkeeping.
+func (c Change) Counting() bool {
+	switch after := c.After.(type) {
+	case swarmnet.Task:
+		before, ok := c.Before.(swarmnet.Task)
+		return ok && !slices.Equal(before.Attempts, after.Attempts)
+	case swarmnet.Service:
+		before, ok := c.Before.(swarmnet.Service)
+		return ok && before.SpecVersion == after.SpecVersion && !slices.Equal(before.Finished, after.Finished)
+	}
+	return false
+}
+
+// countRemoved keeps the result of a task that was just deleted, unless its slot is being removed.
+func (x *tx) countRemoved(t swarmnet.Task) {
+	v, ok := x.s.Service(t.Service)
+	if !ok || x.s.Level() < swarmnet.CountingLevel || t.Desired == swarmnet.DesireRemove {
+		return
+	}
+	if t.Desired > swarmnet.DesireRunning {
+		x.passAttempts(t)
+		return
+	}
+	ofRun := t.SpecVersion >= v.Update.SpecVersion && t.Slot <= v.Spec.Replicas // the spec may be newer than the plan
+	if v.Spec.Mode == swarmnet.ReplicatedJob && ofRun && t.Status.State.Terminal() {
+		v.Finished = withFinished(v.Finished, t.Slot, t.Status.State != swarmnet.TaskComplete)
+		putAsIs(x, v)
+	}
+}
+
+// passAttempts adds the attempts of a deleted task to the oldest task with the same slot and spec.
+func (x *tx) passAttempts(t swarmnet.Task) {
+	attempts := t.CountedAttempts(x.m.At)
+	if len(attempts) == 0 || t.Spec.Restart.MaxAttempts == 0 {
+		return
+	}
+	var oldest *swarmnet.Task
+	for o := range x.s.Shared().TasksBeside(&t) {
+		alike := o.SpecVersion == t.SpecVersion && o.Desired != swarmnet.DesireRemove
+		if alike && (oldest == nil || o.Meta.Created < oldest.Meta.Created) {
+			oldest = o
+		}
+	}
+	if oldest != nil {
+		heir := *oldest
+		heir.Attempts = mergeAttempts(append(attempts, heir.Attempts...), t.Spec.Restart.Window)
+		putAsIs(x, heir) // its Meta.UpdatedAt is the time of its end
+	}
+}
+
+func mergeAttempts(all []swarmnet.Attempts, window time.Duration) (out []swarmnet.Attempts) {
+	if window != 0 && len(all) <= windowParts {
+		return all
+	}
+	slices.SortStableFunc(all, func(a, b swarmnet.Attempts) int { return a.Last.Compare(b.Last) })
+	part := func(a swarmnet.Attempts) time.Time { return a.Last.Truncate(window / windowParts) }
+	for _, a := range all {
+		if last := len(out) - 1; last >= 0 && (window == 0 || part(out[last]).Equal(part(a))) {
+			a.Count += out[last].Count
+			out = out[:last]
+		}
+		out = append(out, a)
+	}
+	return out
+}
+
+// withFinished returns a copy of all with one more slot. It joins adjacent ranges with the same result.
+func withFinished(all []swarmnet.FinishedSlots, slot uint32, failed bool) []swarmnet.FinishedSlots {
+	i, _ := slices.BinarySearchFunc(all, slot, func(f swarmnet.FinishedSlots, slot uint32) int {
+		return cmp.Compare(f.Last, slot)
+	})
+	before, after := all[:i], all[i:]
+	if len(after) > 0 && after[0].First <= slot {
+		return all
+	}
+	f := swarmnet.FinishedSlots{First: slot, Last: slot, Failed: failed}
+	if i > 0 && before[i-1].Last == slot-1 && before[i-1].Failed == failed {
+		f.First, before = before[i-1].First, before[:i-1]
+	}
+	if len(after) > 0 && after[0].First == slot+1 && after[0].Failed == failed {
+		f.Last, after = after[0].Last, after[1:]
+	}
+	return slices.Concat(before, []swarmnet.FinishedSlots{f}, after)
+}
+
+// finishedUpTo returns a copy of all without the slots above last.
+func finishedUpTo(all []swarmnet.FinishedSlots, last uint32) (out []swarmnet.FinishedSlots) {
+	for _, f := range all {
+		if f.First <= last {
+			f.Last = min(f.Last, last)
+			out = append(out, f)
+		}
+	}
+	return out
+}
