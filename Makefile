@@ -144,7 +144,7 @@ e2e-race: race-program ## clusters with the race detector
 # Tests of whole clusters name their tier: see e2e/tiers_test.go.
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 tier = tests=$$($(GO) run ./internal/testing/tiers $(1)); NODE_PATH=$(NODE)/node_modules $(E2E) -run "$$tests" ./e2e $(REPORT)
-e2e-long: build $(CNI)/stamp $(RELEASE) $(NODEJS) ## the long tests of clusters
+e2e-long: build $(CNI)/stamp $(LEVEL3) $(RELEASE) $(NODEJS) ## the long tests of clusters
 	$(call tier,long)
 e2e-slow e2e-sample: build $(CNI)/stamp $(OLD) $(LEVEL3) $(RELEASE) $(NODEJS)
 e2e-slow: ## the slow tests of clusters

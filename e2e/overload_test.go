@@ -12,13 +12,11 @@ import (
 
 // The daemons of an overloaded machine stall together, and do not continue at the same moment.
 func TestE2EStalledDaemonsBlameNobody(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
-	}
+	long(t)
 	c, nodes := upMany(t, 3)
 	signal := func(name string, nodes ...string) {
 		for _, n := range nodes {
-			c.administer(n, fmt.Sprintf("kill -%s %d", name, c.pidOfDaemon(n)))
+			c.sh(n, fmt.Sprintf("kill -%s %d", name, c.pidOfDaemon(n)))
 		}
 	}
 	logged := c.logsSince(nodes)
@@ -34,13 +32,13 @@ func TestE2EStalledDaemonsBlameNobody(t *testing.T) {
 func TestE2EDaemonHasPriorityOverWorkloads(t *testing.T) {
 	t.Parallel()
 	c, _ := preparedHost(t, "")
-	own := strings.TrimSpace(c.hostScript("nice"))
+	own := strings.TrimSpace(c.sh("n1", "nice"))
 	want := own // the daemon keeps an administrator's value
 	if own == "0" {
-		want = strings.TrimSpace(c.hostScript("nice -n -10 nice 2>/dev/null")) // 0 without CAP_SYS_NICE
+		want = strings.TrimSpace(c.sh("n1", "nice -n -10 nice 2>/dev/null")) // 0 without CAP_SYS_NICE
 	}
 	threads := fmt.Sprintf("ps -L -o nice= -p %d | sort -u", c.pidOfDaemon("n1"))
-	if got := strings.TrimSpace(c.hostScript(threads)); got != want {
+	if got := strings.TrimSpace(c.sh("n1", threads)); got != want {
 		t.Errorf("the daemon's threads have the nice values %q instead of %s", got, want)
 	}
 	c.sandboxPrints("", "nice", own)
