@@ -14,11 +14,13 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// end ends all running tasks, those of the failing slots with a failure. It returns their slots.
+var onlyService = swarmnet.ServiceID(swarmnet.DeriveID("a"))
+
+// end ends all running tasks in order, those of the failing slots with a failure. It returns their slots.
 func (l *large) end(failing func(slot uint32) bool) (slots []uint32) {
 	l.settle()
 	var cmds []state.Command
-	for t := range l.s.Shared().TasksByNode(nodeID("0")) {
+	for t := range l.s.Shared().TasksByService(onlyService) {
 		if t.Status.State != swarmnet.TaskRunning {
 			continue
 		}
@@ -49,7 +51,7 @@ func oneService(t *testing.T, level uint32, spec swarmnet.ServiceSpec) (*large, 
 	l := newLarge(t, 1, 0, 0)
 	l.apply(state.RaiseLevel{Level: level})
 	spec.Name, spec.Task.Command = "a", []string{"x"}
-	v := swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("a")), Spec: spec}
+	v := swarmnet.Service{ID: onlyService, Spec: spec}
 	l.apply(state.CreateService{Service: v})
 	return l, v
 }
