@@ -37,6 +37,9 @@ func (a pagedAPI) Invoke(_ context.Context, method string, in, out any, _ ...grp
 		return nil
 	}
 	proto.Merge(out.(proto.Message), a.page)
+	if req == nil { // not a list
+		return nil
+	}
 	if token := req.GetPageToken(); len(token) < 2 {
 		m := out.(proto.Message).ProtoReflect()
 		m.Set(m.Descriptor().Fields().ByName("next_page_token"), protoreflect.ValueOfString(token+"x"))
@@ -101,5 +104,17 @@ func TestEmptyListsAreArrays(t *testing.T) {
 		if (pagedAPI{method: "none"}).get(w, path) || w.Body.String() != want+"\n" {
 			t.Errorf("%s: got %s, want %s", path, w.Body, want)
 		}
+	}
+}
+
+func TestAJobsListHasItsCountedCompletions(t *testing.T) {
+	job := &pb.Service{
+		Id: "job", Spec: &pb.ServiceSpec{Name: "job", Mode: pb.ServiceMode_SERVICE_MODE_REPLICATED_JOB},
+		Finished: []*pb.FinishedSlots{{First: 1, Last: 3}},
+	}
+	w := httptest.NewRecorder()
+	pagedAPI{method: "GetService", page: job}.get(w, `/tasks?filters={"service":["job"],"_up-to-date":["true"]}`)
+	if strings.Count(w.Body.String(), `"State":"complete"`) != 3 {
+		t.Errorf("got %s, want 3 complete tasks", w.Body)
 	}
 }

@@ -49,6 +49,11 @@ func (c *call) listTasks() error {
 		}
 	}
 	out := c.list()
+	for t := range f.countedTasks(services) {
+		if err := send(out, showTask(t, services[t.Service])); err != nil {
+			return err
+		}
+	}
 	return out.end(eachPage(c.ctx, control.ListTasks, req, &req.PageToken, func(page *pb.ListTasksResponse) error {
 		tasks, err := fromProto(page.GetTasks(), wire.TaskFromProto)
 		if err != nil {
