@@ -263,7 +263,14 @@ func serviceSizes(svc swarmnet.Service) (s sizes) {
 		}
 		s.spec = max(s.spec, size(m))
 		s.perTask = max(s.perTask, taskCost+attachments)
-		s.perActive = max(s.perActive, activeCost+endpoints*endpointCost+specCopies*size(m))
+		sent := size(m)
+		if spec.Task.Templates { // each task has its own results
+			expanded := *spec
+			sample := swarmnet.Task{ServiceName: spec.Name, ServiceLabels: spec.Labels, Spec: spec.Task, Slot: 1}
+			expanded.Task = sample.SpecOn(swarmnet.Node{})
+			sent = max(sent, size(wire.ServiceSpecToProto(expanded)))
+		}
+		s.perActive = max(s.perActive, activeCost+endpoints*endpointCost+specCopies*sent)
 	}
 	return s
 }

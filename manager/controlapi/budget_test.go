@@ -171,3 +171,14 @@ func TestLedgerAgreesWithCountingAnew(t *testing.T) {
 		}
 	}
 }
+
+func TestTheResultsOfTemplatesCount(t *testing.T) {
+	svc := serviceOf("web", 1, 0)
+	svc.Spec.Labels = map[string]string{"a": strings.Repeat("x", 1000)}
+	svc.Spec.Task.Env = []string{"K=" + strings.Repeat("{{.Service.Labels.a}}", 50)}
+	plain := serviceSizes(svc).perActive
+	svc.Spec.Task.Templates = true
+	if more := serviceSizes(svc).perActive - plain; more < 50_000 {
+		t.Errorf("50 kB of results cost a task %d bytes", more)
+	}
+}
