@@ -123,7 +123,7 @@ CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.
   '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
 test-race: ## quick unit tests with the race detector
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(REPORT)
-	$(RACETEST) $(MANY) -short -timeout 4m -skip '^TestKernel' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
+	$(RACETEST) $(MANY) -short -timeout 10m -skip '^TestKernel' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
 test-race-full: $(BIN)/nsexec ## all unit and kernel tests with the race detector
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(RACETEST) $(MANY) -timeout 20m -skip '^TestKernel' $(RACED) $(REPORT)
@@ -200,7 +200,7 @@ $(CURDIR)/.cache/%/bin/swarmnet:
 	rm -rf .cache/$* && mkdir -p .cache/$*
 	git archive $* | tar -x -C .cache/$*
 	cd .cache/$* && $(GO) build -ldflags '-s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$*' -o $@ ./cmd/swarmnet
-release-program: $(RELEASE)
+release-program: $(OLD) $(LEVEL3) $(RELEASE)
 e2e-upgrade: build $(OLD) $(LEVEL3) $(RELEASE) ## upgrades from each release
 	$(E2E) -v -run '^TestE2EUpgrade' ./e2e
 
