@@ -48,8 +48,9 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9
 	var host unix.Sysinfo_t
 	if unix.Sysinfo(&host) == nil {
-		d.Resources.MemoryBytes = uint64(host.Totalram) * uint64(host.Unit)
-		d.DaemonMemory = min(d.Resources.MemoryBytes, cgroup.MemoryLimit())
+		total := uint64(host.Totalram) * uint64(host.Unit)
+		d.Resources.MemoryBytes = total
+		d.DaemonMemory = min(total, cgroup.MemoryLimit())
 	}
 	if a.parts.tunnelKeys != nil && wireguard.Implementation() != "" {
 		d.WireGuard, d.WireGuardPubKey = wireguard.Implementation(), a.parts.tunnelKeys.reported()
