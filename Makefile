@@ -37,7 +37,7 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: test-large test-oracles race-program release-program verify apidiff proto fmt clean
-.PHONY: test-packages help test-extra test-fresh e2e-sample
+.PHONY: test-namespaces test-simulation help test-extra test-fresh e2e-sample
 all: build
 
 help: ## list the targets
@@ -59,16 +59,16 @@ EXTRA := .cache/extra-tests
 test: $(BIN)/nsexec ## the quick tests, with only the programs that the README names
 	@mkdir -p .cache && : >$(EXTRA)
 	@if why=$$($(BIN)/nsexec unshare --pid --uts --fork --mount-proc true 2>&1); then \
-	  .ci/install iproute2 procps; $(QUICK) -k -j2 --output-sync e2e test-packages; \
+	  .ci/install iproute2 procps; $(QUICK) -k -j2 --output-sync test-namespaces test-unit; \
 	else \
 	  $(QUICK) test-unit; \
 	  echo "LEFT OUT: the tests of kernel code and of whole clusters, because namespaces are unavailable here ($$why)."; \
 	  echo "They need root or user namespaces; a container needs --privileged."; \
 	fi
 QUICK = GO=$(GO) .ci/declared make --no-print-directory GO=go LIST=$(EXTRA)
-# Clusters mostly wait, so the packages are compiled and tested beside them.
-test-packages:
-	@nice make -k -j1 test-unit test-kernel
+# These tests mostly wait, so the unit tests are compiled and run beside them.
+test-namespaces:
+	@MAKEFLAGS= make --no-print-directory -k LIST=$(LIST) SHORT=$(SHORT) test-kernel e2e
 
 test-extra: build $(CNI)/stamp $(BIN)/nsexec ## the quick tests that make test skipped for a missing program
 	@test -s $(EXTRA) || { echo "run make test first: it lists the tests that need more programs"; exit 1; }
@@ -81,7 +81,7 @@ test-fresh: ## make demo and make test in a minimal Debian
 # Most of these tests wait, so more of them run at a time than there are processors.
 MANY := -p $(shell echo $$(($$(nproc) + 1))) -parallel 8
 test-unit: ## the quick tests that need no namespaces
-	$(TEST) $(MANY) $(SHORT) -skip '^TestKernel' $(UNIT) $(REPORT)
+	@$(TEST) $(SHORT) -parallel 8 -skip '^TestKernel' $(UNIT) $(REPORT)
 
 # Each test binary gets a network, mount (and for an ordinary user: user) namespace of its own.
 KERNELTESTS = -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
@@ -101,6 +101,8 @@ test-full test-long: ## all slow tests; continues an unfinished run, unless REST
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
+test-simulation: ## the first sixty seeds of the simulated cluster
+	$(TEST) -run "CutAndHeal|DataIsSafe" -skip /others ./internal/testing/simulation $(REPORT)
 test-seeds: ## all seeds of the simulations
 	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)

@@ -60,6 +60,7 @@ func (c cluster) know(addrs map[string]string) {
 
 // Hosts get new addresses: a manager and a worker while the others are up, then all at the same time.
 func TestE2ENewAddresses(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Workers: 1}), t}
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "--publish", "8080:80", "--", "swarmnet", "whoami")
@@ -130,6 +131,7 @@ func (c cluster) swap(addrs map[string]string) {
 
 // No manager has an address at which the others remember it. Then a host gets a new lease while its daemon runs.
 func TestE2ESwappedAddresses(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Workers: 1}), t}
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "-p", "8080:80", "--", "swarmnet", "whoami")

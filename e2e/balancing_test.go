@@ -71,6 +71,7 @@ func TestE2EAffinityOfAThousandClients(t *testing.T) {
 }
 
 func TestE2EBalancingOptions(t *testing.T) {
+	long(t)
 	needs.Programs(t, "ip")
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 1)}.with(t)

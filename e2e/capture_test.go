@@ -158,6 +158,7 @@ func TestE2ECaptureWhoseReaderStallsOrDies(t *testing.T) {
 }
 
 func TestE2ECaptureTargetsAndRoles(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c, dir := hosts(t, 1, "--audit-log", "/run/audit.log"), t.TempDir()
 	c.whoami("box", "-p", "8000:80")

@@ -45,6 +45,7 @@ func TestE2EPortIsFreeAtOnce(t *testing.T) {
 // priority. Open connections over the other networks must continue: those from outside through a published port, and
 // those that the sandbox opened.
 func TestE2EOpenConnectionsStay(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := hosts(t, 2)
 	for i, n := range []string{"mmm", "aaa", "zzz"} {

@@ -70,6 +70,7 @@ func TestE2EDoctor(t *testing.T) {
 }
 
 func TestE2ETrace(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")

@@ -18,6 +18,7 @@ import (
 
 // TestE2EConnectionsToTasks shows which tasks get new connections, and how long existing connections last.
 func TestE2EConnectionsToTasks(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

@@ -11,6 +11,7 @@ import (
 // TestE2EConnectServiceTask connects a running task of a service to another network and disconnects it. Its interface,
 // names and aliases must appear and disappear on every node.
 func TestE2EConnectServiceTask(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

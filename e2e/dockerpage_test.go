@@ -22,6 +22,7 @@ func (p page) types(node, line string, pieces ...string) string {
 
 // TestE2EDockerPage runs the commands of Docker's pages on networking on one lab of two nodes.
 func TestE2EDockerPage(t *testing.T) {
+	long(t)
 	t.Parallel()
 	l := labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1})
 	t.Run("networks", func(t *testing.T) { page{cluster{l, t}}.networks() })

@@ -158,6 +158,7 @@ func TestE2ENodeDies(t *testing.T) {
 const gigabyte = 1 << 30
 
 func TestE2EDaemonsKilledDuringDownload(t *testing.T) {
+	long(t)
 	c := up(t)
 	c.createWeb()
 	// The download is slow enough to last until all three daemons have died.

@@ -173,6 +173,7 @@ func TestE2EFloatingKeepsConnections(t *testing.T) {
 
 // The address stays and moves without managers. A stale holder whose daemon cannot act is silenced.
 func TestE2EFloatingWithoutManagers(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := withFront(t, 1, 3, "--constraint", "node.role==worker")
 	workers := []string{"n2", "n3", "n4"}

@@ -11,6 +11,7 @@ import (
 
 // TestE2EPortsOnFloatingAddresses shows that services share a port, each on its own floating address.
 func TestE2EPortsOnFloatingAddresses(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)
 	s := stacks{cluster: c}.with(t)

@@ -90,6 +90,7 @@ func inBothFamilies(node string, port uint16) []string {
 // TestE2EFlowsOnEveryWay shows that known traffic, and nothing else, appears with its names and numbers. The virtual
 // machine runs it over IPVS.
 func TestE2EFlowsOnEveryWay(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newPolicyLab(t)
 	db := c.service("db", policyOnWorker+policyHostPort+policyMeshPort+"--network app --health-tcp 80 "+

@@ -23,6 +23,7 @@ func (c cluster) inspectNetwork(name string) networkRow {
 // TestE2EIngressNetworkAndVNIs shows that the ingress network can be removed while no service needs it, and created
 // again with other options, and that the VXLAN numbers of networks are unique.
 func TestE2EIngressNetworkAndVNIs(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

@@ -58,6 +58,7 @@ func (c cluster) seesUDP(from string, want netip.Addr, to string) (task string) 
 // TestE2EPublishingIPv6 shows that a task sees the IPv6 address of its client, with ports published in ingress and in
 // host mode, over TCP and UDP, on local and remote nodes, and that every node answers at each of its addresses.
 func TestE2EPublishingIPv6(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := dual(t, lab.Underlay{IPv6: true})
 	create := func(name string, flags ...string) {
@@ -121,6 +122,7 @@ func arpa(a netip.Addr) string {
 // TestE2EServiceNamesIPv6 shows that names and virtual addresses have both families, with reverse records, and that a
 // task sees the address of its client.
 func TestE2EServiceNamesIPv6(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := dual(t, lab.Underlay{IPv6: true}, "--subnet", "fd00:77::/64")
 	six := netip.MustParsePrefix("fd00:77::/64")
@@ -196,6 +198,7 @@ func TestE2EServiceNamesIPv6(t *testing.T) {
 // TestE2EIPv6Underlay runs a cluster on an underlay without IPv4. Names, virtual addresses and ports must work in
 // both families, and the cluster must recover from failures.
 func TestE2EIPv6Underlay(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := dual(t, lab.Underlay{IPv6Only: true})
 	c.must("n1", "service", "create", "--name", "web", "--replicas", "3", "--network", "app", "--publish", "8080:80", "--", "swarmnet", "whoami")

@@ -161,6 +161,7 @@ func TestE2EOneWayLoss(t *testing.T) {
 
 // Peers that only read would wait for ever: a task on a dead node closes nothing.
 func TestE2EConnectionsToDeadTasksAreReset(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)
 	c.sh("n1", `swarmnet network create -d overlay --attachable --ipv6 app

@@ -46,6 +46,7 @@ func (c cluster) vips(service string) map[string]string {
 // TestE2EServiceNames checks the records of services, and the names and addresses of a service on networks that
 // it is connected to and disconnected from.
 func TestE2EServiceNames(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	for _, n := range []string{"app", "back"} {

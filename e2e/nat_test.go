@@ -16,6 +16,7 @@ import (
 
 // Two of three managers are behind NAT, and the gateway of n1 does not send its packets back to it.
 func TestE2EBehindNAT(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NAT: []string{"n1", "n2"}, NoCluster: true}), t}
 	c.sh("n1", "ip rule add to 192.0.2.1 ipproto tcp blackhole")

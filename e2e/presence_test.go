@@ -79,6 +79,7 @@ func TestE2EFencing(t *testing.T) {
 
 // Without a quorum there is no lease, though the node's own manager answers. The end of the task is no failure.
 func TestE2EFencingWithoutQuorum(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	db := c.createFenced("db", "--constraint", "node.hostname==n1")

@@ -46,6 +46,7 @@ func (c cluster) publishedOf(service string) []string {
 
 // TestE2EPublishing checks where ports are published, and the client address that tasks see.
 func TestE2EPublishing(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

@@ -10,6 +10,7 @@ import (
 
 // Without a quorum a manager shows what it knows, and says how old that is. It changes nothing.
 func TestE2EReadWithoutQuorum(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "service", "create", "--name", "web", "--", "sleep", "1000")

@@ -32,6 +32,7 @@ func (l *load) since(at time.Time) {
 // TestE2EForceNewCluster loses two of three managers for good, and makes a cluster of the third. Published ports answer all the while, and a worker
 // follows. The lost managers come back all the same, with a quorum of the former cluster: they become workers.
 func TestE2EForceNewCluster(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	worker, err := c.Add(t.Context(), false)
@@ -91,6 +92,7 @@ func TestE2EForceNewCluster(t *testing.T) {
 // TestE2ERestore loses the only manager with its disk, and restores a sealed backup on a fresh host with its address. The worker's published port
 // answers all the while, and the worker follows. Then that manager is lost, too, and the backup is restored at another address.
 func TestE2ERestore(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := hosts(t, 3)
 	c.must("n1", "cluster", "init")

@@ -13,6 +13,7 @@ import (
 // TestE2ERemovedWhileCutOff removes a worker and a manager that are cut off. While nobody tells them, their tasks go on. When
 // the link is back, they end the tasks, give up the published port, say so, and can join again at once.
 func TestE2ERemovedWhileCutOff(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	worker, err := c.Add(t.Context(), false)

@@ -30,6 +30,7 @@ func (c cluster) damage(node, kind string, where any) string {
 // TestE2ERepairedAfterFirewallReload removes every nftables table, as a firewall reload does. The daemon must restore
 // its tables, and `events` and `cluster info` must report that.
 func TestE2ERepairedAfterFirewallReload(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

@@ -23,6 +23,7 @@ func pairAndSpareHost(t *testing.T) cluster {
 // TestE2ERestoreHarmsNothingThatRuns restores a backup at a new address. The worker has a task from the backup, and a
 // sandbox and a task that are younger. The former manager returns in the end.
 func TestE2ERestoreHarmsNothingThatRuns(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c, file := pairAndSpareHost(t), filepath.Join(t.TempDir(), "backup")
 	const create = "swarmnet service create --network app --endpoint-mode dnsrr --constraint node.hostname=="

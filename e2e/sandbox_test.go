@@ -270,6 +270,7 @@ func TestE2EPortInUse(t *testing.T) {
 // TestE2ESandboxesThroughMembership shows that the sandboxes of a node are not affected when the node joins or leaves
 // a cluster.
 func TestE2ESandboxesThroughMembership(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := alone(t, 2)
 	c.must("n2", "run", "-d", "--name", "mine", "-p", "8080:80", "--", "swarmnet", "whoami")

@@ -124,6 +124,7 @@ swarmnet probe get `+metricsURL+`/metrics; cat audit; tr -cd '[:print:]' <sealed
 
 // TestE2EChangingASecretFailsNoRequest sends at least 2,000 requests.
 func TestE2EChangingASecretFailsNoRequest(t *testing.T) {
+	long(t)
 	t.Setenv("SWARMNET_RATE", fmt.Sprint(number("SWARMNET_RATE", labtest.Load(1000))))
 	t.Setenv("SWARMNET_CLIENTS", fmt.Sprint(number("SWARMNET_CLIENTS", 20)))
 	t.Setenv("SWARMNET_REQUESTS", fmt.Sprint(number("SWARMNET_REQUESTS", 1000)))

@@ -94,6 +94,7 @@ func TestE2EStartFirstAnswersThroughout(t *testing.T) {
 // TestE2EFailingUpdates shows that a failing update pauses, continues or rolls back, as configured, and that a
 // rollback restores everything, including ports.
 func TestE2EFailingUpdates(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

@@ -58,7 +58,7 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 				os.Chown(dir, int(who.uid), int(who.uid))))
 			argv := []string{tests, "-test.v", "-test.run", mainCases}
 			if !full {
-				argv = append(argv, "-test.short")
+				argv = append(argv, "-test.short", "-test.parallel=2") // beside the other quick tests
 			}
 			if who.without != "" {
 				argv = append([]string{tests, runAsArg, who.without}, argv...)

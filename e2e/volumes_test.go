@@ -12,6 +12,7 @@ const writer = ` --on-node-loss wait --restart-delay 0s --mount 'type=bind,sourc
 	`trap "sleep 1; rmdir /mnt/lock; exit" TERM; sleep 1d & wait'`
 
 func TestE2ESlotStaysWithItsData(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)
 	const where = "swarmnet service ps db -f desired-state=running --format '{{.Node}} {{.CurrentState}}'"
@@ -67,6 +68,7 @@ func (c cluster) heal(node string) {
 }
 
 func TestE2ELostManagerEndsNoTask(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)
 	c.bash("n1", "swarmnet node update --availability drain n3; swarmnet service create --name web --replicas 6 "+

@@ -28,7 +28,7 @@ var failedOnce = []uint64{
 // enough is the number of failed seeds after which no further ones are started.
 const enough = 3
 
-// few is the number of seeds with -short and for planted bugs.
+// few is the number of seeds in CI and for planted bugs. -short runs a fifth of them.
 const few = 40
 
 // TestCutAndHeal shows that after any partitions, changes and failures, every node applies the managers' state. The
@@ -52,6 +52,9 @@ func inTwoParts(t *testing.T, f simulate, few uint64, known []uint64) {
 			run = append(run, *first+seed)
 		}
 		return run
+	}
+	if testing.Short() {
+		few /= 5
 	}
 	t.Run("first", func(t *testing.T) { all(t, f, slices.Concat(known, between(0, min(few, *seeds)))) })
 	if !testing.Short() {
