@@ -40,12 +40,6 @@ func (c engineLab) inEngineDir(node, text string, pieces ...string) script {
 	return script{node: node, text: "set -- " + c.dir(node) + "; " + enginePrelude + text, pieces: pieces}
 }
 
-// try runs a script on a node and returns its output.
-func (c engineLab) try(node, text string) (string, error) {
-	r, err := c.runScript(c.inEngineDir(node, text))
-	return r.Stdout, err
-}
-
 // do runs a script, which must succeed and print all pieces.
 func (c engineLab) do(node, script string, pieces ...string) string {
 	c.t.Helper()
