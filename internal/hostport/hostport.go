@@ -117,9 +117,18 @@ func covers(have, want netip.Addr) bool {
 	return !want.IsValid() || want.IsUnspecified() || have.IsUnspecified() && (have.Is6() || want.Is4()) || have == want
 }
 
-// owner returns the program that has one of the sockets open.
+// owner returns the program that has one of the sockets open. It prefers this process, because a child that is starting
+// has copies of its sockets.
 func owner(sockets map[string]bool) Program {
-	fds, err := filepath.Glob("/proc/[0-9]*/fd/*")
+	if self := ownerAmong(strconv.Itoa(os.Getpid()), sockets); self.PID != 0 {
+		return self
+	}
+	return ownerAmong("[0-9]*", sockets)
+}
+
+// ownerAmong searches the processes whose ids match a pattern.
+func ownerAmong(pids string, sockets map[string]bool) Program {
+	fds, err := filepath.Glob("/proc/" + pids + "/fd/*")
 	if err != nil {
 		return Program{}
 	}
