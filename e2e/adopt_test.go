@@ -86,7 +86,7 @@ func TestE2EPluginAdoptsNamespaces(t *testing.T) {
 	c.fails("n2", check, "no endpoint")
 	c.do("n2", c.callPlugin("DEL", "a", "net2", "bridge", ""))
 	c.nothingLeft()
-	c.do("n2", in+"sh -c '"+theirs+"'; ! "+in+"ip rule | grep 1000", before)
+	c.do("n2", in+"sh -c '"+theirs+"'; "+in+"ip rule >rules; absent 1000 rules", before)
 
 	t.Log("no sandbox outlives its boot")
 	c.do("n2", add)
