@@ -87,7 +87,7 @@ var exampleNeeds = map[string]string{
 	"service create --name agent": "s node update --label-add zone=a n1",
 	"service create --name web":   "s service rm web",
 	"service release pg": "s service create --name pg --mount type=bind,source=/run,target=/mnt -- sleep 1d; " +
-		"s service scale pg=0; await '! s service ps -q pg | grep .'",
+		"s service scale pg=0; await 's service ps -q pg >tasks && absent . tasks'",
 	"service rm":               "s service create -d --name api -- swarmnet whoami",
 	"service rollback":         "s service update --label-add a=b web",
 	"service scale":            "s service create -d --name api -- swarmnet whoami",

@@ -25,7 +25,7 @@ const anyStatus = -1
 // negated grep, which also passes if grep fails, and which `set -e` ignores.
 const absent = `absent() { grep "$@" && return 1; [ $? = 1 ]; }; `
 
-var negatedGrep = regexp.MustCompile(`(^|[\s;])! +([^;\n]*\| *)?grep `)
+var negatedGrep = regexp.MustCompile(`(^|[\s;'"])! +([^;\n]*\| *)?grep `)
 
 // runScript returns an error with the script's output unless the result is as expected.
 func (c cluster) runScript(s script) (lab.Result, error) {
