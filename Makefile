@@ -59,7 +59,7 @@ EXTRA := .cache/extra-tests
 test: $(BIN)/nsexec ## the quick tests, with only the programs that the README names
 	@mkdir -p .cache && : >$(EXTRA)
 	@if why=$$($(BIN)/nsexec unshare --pid --uts --fork --mount-proc true 2>&1); then \
-	  .ci/install iproute2 procps; $(QUICK) -k -j2 --output-sync test-namespaces test-unit; \
+	  .ci/install iproute2 procps; $(QUICK) -k -j2 test-namespaces test-unit; \
 	else \
 	  $(QUICK) test-unit; \
 	  echo "LEFT OUT: the tests of kernel code and of whole clusters, because namespaces are unavailable here ($$why)."; \
