@@ -66,6 +66,9 @@ func TestKernelRefusedTableTakesNoPortWithIt(t *testing.T) {
 	n := c.nodes[0]
 	serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 	for _, family := range []nft.Family{nft.Bridge, nft.INet} {
+		if family == nft.Bridge && probedReturnPath() != ReturnByMAC {
+			continue // only that return path has such a table
+		}
 		if err := n.mesh.Remove(context.Background()); err != nil {
 			t.Fatal(err)
 		}
