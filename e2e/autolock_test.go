@@ -149,6 +149,7 @@ func TestE2EAutolock(t *testing.T) {
 
 // TestE2EAutolockRecovery takes the only manager through a power cut, a new raft group and a backup.
 func TestE2EAutolockRecovery(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := hosts(t, 1)
 	key := c.unlockKeyIn(c.must("n1", "cluster", "init", "--autolock"))

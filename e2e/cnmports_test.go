@@ -109,6 +109,7 @@ func TestE2EFirstFreePortOfARange(t *testing.T) {
 // TestE2EPortThatAnotherHolds shows that a program of a host keeps a port that it holds when a service publishes
 // the same port. The service lacks the port on that host only, and gets it there when the program ends.
 func TestE2EPortThatAnotherHolds(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	theirs := c.start("n2", "whoami", "--port", "8080")

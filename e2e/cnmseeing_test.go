@@ -29,6 +29,7 @@ func (c cluster) sysctl(node, path, value string) {
 }
 
 func TestE2EDoctor(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	labtest.Eventually(t, "a healthy node to be found so", func() error { // the cluster has just started

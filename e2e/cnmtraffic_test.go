@@ -65,6 +65,7 @@ func TestE2EInternalNetwork(t *testing.T) {
 }
 
 func TestE2ENetworkWithoutICC(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := hosts(t, 1)
 	c.must("n1", "network", "create", "--opt", "com.docker.network.bridge.enable_icc=false", "long")

@@ -10,6 +10,7 @@ import (
 
 // The network has five addresses, and none ends its rest during the test.
 func TestE2ECrashLoopLeavesAddressesToOthers(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "cluster", "update", "--address-rest", "1h")

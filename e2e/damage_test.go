@@ -15,6 +15,7 @@ import (
 // vote with the rest of its log. The node must report the damage and the cure, continue to run its tasks, and be a
 // manager again after the cure.
 func TestE2EDamagedLog(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

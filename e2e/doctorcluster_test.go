@@ -18,6 +18,7 @@ import (
 
 // The commands that show findings have the same words, and the role read-only gets no output of tasks.
 func TestE2EFindingsAreShared(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerAndWorker(t)
 	created := c.bash("n1", "swarmnet service create --name deaf -p 8081:80 -- swarmnet whoami --port 81 2>&1")

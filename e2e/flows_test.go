@@ -227,6 +227,7 @@ func TestE2EFlowsOverTime(t *testing.T) {
 
 // TestE2ESuggestedPolicy shows that the suggested flags admit the clients seen, and no others.
 func TestE2ESuggestedPolicy(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newPolicyLab(t)
 	c.service("db", policyOnWorker+policyMeshPort+"--network app")

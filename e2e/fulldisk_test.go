@@ -8,6 +8,7 @@ import (
 
 // TestE2EStartOnFullDisk starts the daemons of a manager and a worker on file systems without a free block.
 func TestE2EStartOnFullDisk(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := hosts(t, 2)
 	nodes := []string{"n1", "n2"}

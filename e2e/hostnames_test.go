@@ -12,6 +12,7 @@ import (
 )
 
 func TestE2EStableHostnames(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	sh := func(line string) string { t.Helper(); return c.must("n1", strings.Fields(line)...) }
@@ -62,6 +63,7 @@ func TestE2ENamesDifferInMoreThanCase(t *testing.T) {
 }
 
 func TestE2EGoneTasksRefuse(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "--ipv6", "app")

@@ -10,6 +10,7 @@ import (
 
 // On hosts without IPv4, every way to publish a port works without --ipv6.
 func TestE2EDefaultNetworksOnIPv6OnlyHosts(t *testing.T) {
+	long(t)
 	t.Parallel()
 	config := lab.Config{Binary: binary, Managers: 1, Workers: 1, Underlay: lab.Underlay{IPv6Only: true}}
 	c := cluster{labtest.Up(t, config), t}

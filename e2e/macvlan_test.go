@@ -10,6 +10,7 @@ import (
 )
 
 func TestE2EMacvlan(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := hosts(t, 1)
 	create := func(name, parent string, more ...string) []string {

@@ -26,6 +26,7 @@ END
 }
 
 func TestE2EServiceCreateNamesWhatIsWrong(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
 	const create = "swarmnet service create "
@@ -57,6 +58,7 @@ func TestE2EServiceCreateNamesWhatIsWrong(t *testing.T) {
 const telling = "SWARMNET_NOTICE_AFTER=100ms swarmnet "
 
 func TestE2ECommandsSayWhatTheyWaitFor(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	const stubborn = ` -- sh -c 'trap "" TERM; echo up; until [ -e /run/end ]; do sleep .1; done'`

@@ -55,6 +55,7 @@ func TestE2EBehindNAT(t *testing.T) {
 
 // A mistyped address is refused if it cannot be one of NAT. Otherwise doctor finds it.
 func TestE2EMistypedAddress(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := hosts(t, 2)
 	for addr, why := range map[string]string{

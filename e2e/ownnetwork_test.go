@@ -12,6 +12,7 @@ const ownChanges = `ip route replace default via 10.9.0.7; ip addr add 10.9.0.20
 
 // A workload with NET_ADMIN leads its traffic through a VPN container, or does that for another sandbox.
 func TestE2EWorkloadsKeepTheirOwnNetwork(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 0)
 	c.sh("n1", `swarmnet network create -d overlay --attachable --ipv6 --subnet 10.9.0.0/24 app

@@ -92,6 +92,7 @@ func TestE2EFencingWithoutQuorum(t *testing.T) {
 
 // A daemon that is stopped in order keeps its tasks, while one that is killed later loses them.
 func TestE2EStoppedDaemonIsAwaited(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)
 	noError(t, c.Stop("n2", false))
@@ -136,6 +137,7 @@ func TestE2EHostShutdown(t *testing.T) {
 
 // Without managers, the other nodes learn by gossip that the tasks of a host drain.
 func TestE2EHostShutdownWithoutManagersFailsNoRequest(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

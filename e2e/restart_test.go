@@ -100,6 +100,7 @@ func TestE2ERepairedAfterReboot(t *testing.T) {
 
 // TestE2EWholeClusterOffAndOn powers all nodes off and on. Everything must be as before.
 func TestE2EWholeClusterOffAndOn(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

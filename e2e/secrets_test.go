@@ -12,6 +12,7 @@ import (
 // TestE2ESecretsStayPrivate plants secrets, and looks for them in the processes and directories of its lab. A node of
 // a lab only sees its own processes. Each search must also find a public value, which proves that it works.
 func TestE2ESecretsStayPrivate(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{
 		Binary: binary, Managers: 1, Workers: 1, InitArgs: []string{"--autolock", "--node-down-after", "5m"},

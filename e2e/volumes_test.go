@@ -91,6 +91,7 @@ func TestE2ELostManagerEndsNoTask(t *testing.T) {
 }
 
 func TestE2ERollbackKeepsLaterSettings(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 0)
 	const fails = ` web -- sh -c 'until [ -e /run/fail ]; do sleep .1; done; exit 1'`

@@ -71,7 +71,7 @@ func sideBySide() {
 	}
 	most := 3 * runtime.NumCPU()
 	if testing.Short() { // make test runs the tests of packages at the same time
-		most = 2 * runtime.NumCPU()
+		most = runtime.NumCPU() + 1
 	}
 	if slow() > 1 {
 		most = 1

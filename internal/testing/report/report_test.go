@@ -34,6 +34,10 @@ func TestReport(t *testing.T) {
 	if out, err := exec.Command("go", "test", "-vet=off", "-c", "-o", program, file).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	test2json := filepath.Join(dir, "test2json") // `go tool` would compile the standard library with its own flags
+	if out, err := exec.Command("go", "build", "-o", test2json, "cmd/test2json").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	for _, c := range []struct {
 		run                  string
 		plain, strict, extra bool
@@ -52,7 +56,7 @@ func TestReport(t *testing.T) {
 		{run: "Lacks", strict: true, want: "nft", err: "skips.go"},
 		{run: "Nothing", err: "no test ran"},
 	} {
-		cmd := exec.Command("go", "tool", "test2json", "-p", "sample", program, "-test.v=test2json", "-test.run", c.run)
+		cmd := exec.Command(test2json, "-p", "sample", program, "-test.v=test2json", "-test.run", c.run)
 		if c.plain {
 			cmd = exec.Command(program, "-test.v", "-test.run", c.run)
 		}
