@@ -49,6 +49,8 @@ const (
 	CountingLevel = 5
 	// MemoryLevel is the level of NodeDescription.DaemonMemory and Cluster.BudgetFloor.
 	MemoryLevel = 5
+	// VolumeLevel is the level from which the managers know the nodes' volumes, and notice clones.
+	VolumeLevel = 5
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -159,7 +159,27 @@ type Node struct {
 	Failures []PartFailure
 	// SpecUpdated is the revision in which Spec was last changed. It is 0 below feature level 2.
 	SpecUpdated uint64
+	// VolumesPending is set while the managers wait for the list of the node's volumes.
+	VolumesPending bool `json:",omitzero"`
+	// Original is set while the node is suspected to be a clone. It is the machine that had the identity before.
+	Original *Machine `json:",omitempty"`
 }
+
+// Machine tells a host from its clones.
+type Machine struct {
+	Hostname string
+	Addr     netip.Addr
+}
+
+// Machine returns the machine that has described itself.
+func (d NodeDescription) Machine() Machine { return Machine{d.Hostname, d.VTEP} }
+
+// Resembles reports whether both may be the same host. Hosts are renamed and renumbered, but seldom both at once.
+func (m Machine) Resembles(o Machine) bool {
+	return m.Hostname == o.Hostname || m.Addr == o.Addr || !m.Addr.IsValid() || !o.Addr.IsValid()
+}
+
+func (m Machine) String() string { return m.Hostname + " at " + m.Addr.String() }
 
 // PartFailure is the reason why a node fails to apply a part of its desired state. The node keeps trying.
 type PartFailure struct {

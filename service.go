@@ -217,6 +217,8 @@ type ServiceStatus struct {
 	Completed uint32 `json:",omitzero"` // tasks of a job that have succeeded
 	// Problems are the reasons why the service has not converged. There is a maximum number of them.
 	Problems []ServiceProblem
+	// Warnings are about the service's volumes. Only the answer to a change has them.
+	Warnings []string `json:",omitempty"`
 }
 
 // JobFailed begins the reason of a ServiceProblem if all tasks of a job have ended for good, and some have failed.

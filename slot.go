@@ -22,6 +22,11 @@ type Slot struct {
 	Used bool
 	// Addrs are the addresses of the last task, until the next one takes them.
 	Addrs []SlotAddr
+	// Writes are the volumes on Node that the last task may change, and Reads its other ones. A job has only Reads,
+	// because it follows the data of other services.
+	Writes, Reads []string
+	// Released is set from a release until the next task has started.
+	Released bool
 }
 
 // AwaitsAddresses is the message of a task that gets the addresses of its predecessor when that has ended.
@@ -135,8 +140,21 @@ func (t Task) WaitsFor(node, why string) string {
 	return fmt.Sprintf("%s waits for its data on node %s (%s): "+release+" empty elsewhere", t.SlotName(), node, why)
 }
 
-// WaitingSlot returns the name of the slot in a message of WaitsFor, or false for another message.
+// WaitingSlot returns the name of the slot in a message that says what it waits for, or false for another message.
+// Such a message has the form "SLOT waits for … (CAUSE): ADVICE", and its advice has a command.
 func WaitingSlot(message string) (string, bool) {
-	slot, _, _ := strings.Cut(message, " ")
-	return slot, strings.Contains(message, "`swarmnet service release "+slot+"`")
+	slot, rest, _ := strings.Cut(message, " ")
+	return slot, strings.HasPrefix(rest, "waits for ") && strings.Contains(rest, "): `swarmnet ")
 }
+
+// Decision is what a slot waits for if only a user can end the wait.
+const Decision = "a decision"
+
+// AwaitsDecision reports whether a message says that a slot waits for a Decision.
+func AwaitsDecision(message string) bool {
+	slot, waits := WaitingSlot(message)
+	return waits && strings.HasPrefix(message, slot+" waits for "+Decision)
+}
+
+// AwaitsVolumes begins the message of a task that is placed as soon as a node has reported its volumes.
+const AwaitsVolumes = "waiting for the list of volumes of node "

@@ -175,6 +175,8 @@ type Task struct {
 	ServiceLabels map[string]string `json:",omitempty"`
 	// Attempts counts deleted tasks with the same slot and SpecVersion. Each is counted in only one task.
 	Attempts []Attempts `json:",omitempty"`
+	// Generations has VolumeReport.Generation for the volumes that the managers have chosen for the task.
+	Generations map[string]uint64 `json:",omitempty"`
 }
 
 // Attempts counts tasks that have ended by themselves.

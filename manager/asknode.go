@@ -61,6 +61,16 @@ func (m *Manager) FloatingProbes() (probe controlapi.FloatingFunc, done func()) 
 	}, done
 }
 
+// VolumeSizes returns a function that asks a node for the sizes of volumes. done closes its connections.
+func (m *Manager) VolumeSizes() (sizes controlapi.SizesFunc, done func()) {
+	ask, done := m.askNodes()
+	return func(ctx context.Context, n swarmnet.Node, names []string) map[string]uint64 {
+		q := &pb.Question_VolumeSizes{VolumeSizes: &pb.VolumeNames{Names: names}}
+		a, _ := ask(ctx, n, &pb.Question{What: q}) // the list shows the missing sizes as unknown
+		return a.GetVolumeSizes().GetSizes()
+	}, done
+}
+
 // askFunc sends a question to a node, through the manager that holds the node's session.
 type askFunc func(context.Context, swarmnet.Node, *pb.Question) (*pb.Answer, error)
 

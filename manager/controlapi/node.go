@@ -145,3 +145,20 @@ func (s *Server) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*pb
 	}
 	return &pb.RemoveNodeResponse{}, nil
 }
+
+// ConfirmNode accepts a suspected clone as the node.
+func (s *Server) ConfirmNode(ctx context.Context, req *pb.ObjectRef) (*pb.Node, error) {
+	v, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n, err := found(v.FindNode(req.GetRef()))
+	if err == nil {
+		v, _, err = s.write(ctx, state.ConfirmNode{ID: n.ID})
+	}
+	if err != nil {
+		return nil, err
+	}
+	n, _ = v.Node(n.ID)
+	return wire.NodeToProto(n), nil
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/internal/signals"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -132,6 +133,9 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 	}
 	_, _, err = s.write(ctx, state.CreateService{Service: svc}, logins...)
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
+		if now.Spec.Task.LocalVolumes() != nil {
+			return serviceNow(s.b.View(), now), nil
+		}
 		return wire.ServiceToProto(now), nil
 	}
 	if err != nil {
@@ -145,7 +149,9 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	if now, ok := v.Service(svc.ID); ok {
 		svc = now
 	}
-	return serviceToProto(v)(svc)
+	m := serviceToProto(v)(svc)
+	m.Status.Warnings = homes.In(v).Warnings(&svc)
+	return m
 }
 
 func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest) (*pb.Service, error) {

@@ -25,7 +25,8 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 		node, err = found(v.FindNode(req.GetNode()))
 	}
 	if err == nil {
-		v, _, err = s.write(ctx, state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID})
+		release := state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID, Stop: req.GetStop()}
+		v, _, err = s.write(ctx, release)
 	}
 	if err != nil {
 		return nil, err

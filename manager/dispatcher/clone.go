@@ -24,7 +24,8 @@ type claim struct {
 // So the machine is told to end the node's tasks only if the other one was heard of a while after the first attempt.
 func (s *Server) refuseClone(ctx context.Context, node swarmnet.NodeID, desc swarmnet.NodeDescription) error {
 	n, ok := s.cfg.Backend.View().Node(node)
-	if !ok || n.Status.State != swarmnet.NodeReady || sameMachine(n.Description, desc) {
+	returns := n.Original != nil && n.Original.Resembles(desc.Machine()) // and takes the session from its clone
+	if !ok || returns || n.Status.State != swarmnet.NodeReady || sameMachine(n.Description, desc) {
 		s.mu.Lock()
 		delete(s.claims, node)
 		s.mu.Unlock()

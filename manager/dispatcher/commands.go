@@ -6,17 +6,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // openSession records a session in the state and returns the node's epoch.
-func openSession(ctx context.Context, cfg Config, node swarmnet.NodeID, desc swarmnet.NodeDescription, epoch uint64) (uint64, error) {
+func openSession(ctx context.Context, cfg Config, open state.OpenSession) (uint64, error) {
+	open.Manager = cfg.Self
+	desc := &open.Description
 	desc.Routes = desc.Routes[:min(len(desc.Routes), 2*ipam.MostRoutes)] // for two families; agents do not report more
-	results, err := cfg.Backend.Propose(ctx, "node:"+string(node), state.OpenSession{
-		Node: node, Description: desc, Manager: cfg.Self, NewEpoch: epoch == 0,
-	})
+	results, err := cfg.Backend.Propose(ctx, "node:"+string(open.Node), open)
 	if err != nil {
 		return 0, err
 	}

@@ -24,6 +24,7 @@ type reports struct {
 	committed chan uint64 // number of messages whose reports are committed; holds only the newest number
 	// Each stream starts with reports that the state may have already. Once one was queued, the state may lag behind.
 	queuedPorts, queuedFloating bool
+	volumeFeed                  VolumeFeed
 
 	mu      sync.Mutex
 	pending []state.Command
@@ -32,7 +33,10 @@ type reports struct {
 }
 
 func newReports(b Backend, node swarmnet.NodeID, epoch uint64) *reports {
-	return &reports{backend: b, node: node, epoch: epoch, committed: make(chan uint64, 1), wake: make(chan struct{}, 1)}
+	return &reports{
+		backend: b, node: node, epoch: epoch, committed: make(chan uint64, 1), wake: make(chan struct{}, 1),
+		volumeFeed: VolumeFeed{Node: node, Epoch: epoch},
+	}
 }
 
 // add queues the reports of a message. If the agent reports faster than the managers can commit, add returns an error

@@ -103,7 +103,7 @@ func (s *Server) Session(stream pb.Dispatcher_SessionServer) error {
 		return err
 	}
 	defer s.leave(ss)
-	if err := ss.open(ctx, desc, hello.GetEpoch()); err != nil {
+	if err := ss.open(ctx, desc, hello); err != nil {
 		return err
 	}
 	s.cfg.Logger.Info("session opened", "peer", node, "epoch", ss.feed.Epoch)

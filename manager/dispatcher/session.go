@@ -5,14 +5,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/lag"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -37,14 +37,20 @@ type session struct {
 }
 
 // open records the session in the state and sends the Welcome.
-func (ss *session) open(ctx context.Context, desc swarmnet.NodeDescription, epoch uint64) error {
-	epoch, err := ss.admit(ctx, epoch)
+func (ss *session) open(ctx context.Context, desc swarmnet.NodeDescription, hello *pb.Hello) error {
+	epoch, err := ss.admit(ctx, hello.GetEpoch())
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	epoch, err = openSession(ctx, ss.server.cfg, ss.node, desc, epoch)
+	open := state.OpenSession{Node: ss.node, Description: desc, NewEpoch: epoch == 0, HasVolumes: hello.GetHasVolumes()}
+	for _, id := range hello.GetFormer() {
+		if swarmnet.ValidID(id) && len(open.Former) < limits.FormerNodes {
+			open.Former = append(open.Former, swarmnet.NodeID(id))
+		}
+	}
+	epoch, err = openSession(ctx, ss.server.cfg, open)
 	if err != nil {
 		return err
 	}
@@ -154,6 +160,8 @@ func (ss *session) receive(ctx context.Context, m *pb.AgentMessage) error {
 		return ss.reports.ports(m.GetDegradedPorts())
 	case m.GetFloating() != nil:
 		return ss.reports.floating(m.GetFloating())
+	case m.GetVolumes() != nil:
+		return ss.reports.volumes(m.GetVolumes())
 	case m.GetResync() != nil:
 		return ss.send(ctx, ss.complete)
 	case m.GetAnswer() != nil:

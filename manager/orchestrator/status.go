@@ -183,7 +183,8 @@ func (c *convergence) findTaskProblems(updating bool) {
 		f, hasFailed := failed[p]
 		switch {
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
-			c.taskProblem(t, t.Status.Message, t.Status.Message != swarmnet.AwaitsAddresses)
+			why := t.Status.Message
+			c.taskProblem(t, why, why != swarmnet.AwaitsAddresses && !strings.HasPrefix(why, swarmnet.AwaitsVolumes))
 		case drains[p] && t.Desired == swarmnet.DesireReady && delay > swarmnet.NoDrainDelay:
 			c.taskProblem(t, fmt.Sprintf("the task before it drains (--drain-delay %s)", delay), false)
 		case hasFailed && !strings.HasPrefix(t.Status.Message, swarmnet.PullingMessage):

@@ -4,21 +4,52 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
+	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// placeAtHome assigns a task to the node with its slot's data, or lets it wait for that node. It returns false if the
-// task may run anywhere.
+// placeAtHome assigns a task to the node with its data, or lets it wait. It returns false if the task may run anywhere.
 func (p *planner) placeAtHome(t *swarmnet.Task) bool {
 	if t.Slot == 0 || !t.Spec.HasData() {
 		return false
 	}
 	slot, _ := p.d.View().Slot(t.Service, t.Slot)
-	if slot.Node == "" {
-		return false
+	free := slot.Released && slot.Node == ""
+	switch h := p.finder.Of(t); {
+	case h.Unheard != "" && !free:
+		p.explain(t, swarmnet.AwaitsVolumes+p.finder.Name(h.Unheard))
+	case h.Undecided != "" && !free:
+		p.explain(t, p.finder.Waiting(t, h, ""))
+	case h.Node == "" && !free:
+		return p.placeAmong(t, h.Choices)
+	case !free:
+		return p.placeOrWait(t, h)
+	default: // it joins the services that were released before it, if it can
+		return p.placeAmong(t, slices.DeleteFunc(append(h.Choices, h.Node), func(id swarmnet.NodeID) bool {
+			return id != h.Node && !p.finder.InUse(t, id)
+		})) || p.placeEmpty(t)
 	}
+	return true
+}
+
+// placeAmong assigns a task to the best of some nodes, if one can take it and such tasks do not fail there.
+func (p *planner) placeAmong(t *swarmnet.Task, nodes []swarmnet.NodeID) bool {
+	return len(nodes) > 0 && p.placeWhere(t, func(i int) bool {
+		return slices.Contains(nodes, p.nodes[i].ID) && p.group(t).shunned[i] == 0
+	})
+}
+
+// placeEmpty assigns a released task to a node without old data, because its user expects it to start empty.
+func (p *planner) placeEmpty(t *swarmnet.Task) bool {
+	old := p.finder.WithData(t)
+	return p.placeWhere(t, func(i int) bool { return !slices.Contains(old, p.nodes[i].ID) })
+}
+
+// placeOrWait is placeAtHome for a task whose data is on one node.
+func (p *planner) placeOrWait(t *swarmnet.Task, h homes.Home) bool {
 	g := p.group(t)
-	i, member := p.numbers[slot.Node]
-	n := &swarmnet.Node{ID: slot.Node}
+	i, member := p.numbers[h.Node]
+	n := &swarmnet.Node{ID: h.Node}
 	if member {
 		n = p.nodes[i]
 	}
@@ -26,20 +57,20 @@ func (p *planner) placeAtHome(t *swarmnet.Task) bool {
 	switch {
 	case !member:
 		why = "it was removed"
+	case n.Original != nil && n.Status.State == swarmnet.NodeReady:
+		why = state.SuspectedClone
 	case !slices.Contains(g.match, i):
-		why = "it does not meet the constraints"
+		why = homes.Excluded
 	default:
 		why, passing = p.unfit(t, i), p.soonFit(t, n)
 	}
 	switch {
 	case why == "":
-		if p.assign(t, i) && g.homes == nil {
-			g.load.Add(n.ID, 1)
-		}
+		p.assignIn(g, t, i)
 	case passing && n.Status.State == swarmnet.NodeReady || passing && !t.Spec.Pinned():
 		p.explain(t, "waiting for node "+n.Name()+": "+why)
 	case t.Spec.Pinned():
-		p.explain(t, t.WaitsFor(n.Name(), why))
+		p.explain(t, p.finder.Waiting(t, h, why))
 	default:
 		return false
 	}

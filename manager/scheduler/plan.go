@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -18,8 +19,9 @@ func Follow(a *agenda.Agenda) {
 	d, pass := a.Draft(), a.Pass(agenda.Schedule, nil)
 	defer pass.End()
 	todo := pending(d, pass)
-	if slices.ContainsFunc(todo, agenda.TakesRoom) {
+	if slices.ContainsFunc(todo, func(t *swarmnet.Task) bool { return agenda.TakesRoom(t) || t.Spec.HasData() }) {
 		pass.Expect(agenda.Room) // the reasons of tasks that fit nowhere count what the earlier ones take
+		pass.Expect(agenda.Volumes)
 		todo = pending(d, pass)
 	}
 	if len(todo) == 0 {
@@ -32,10 +34,18 @@ func Follow(a *agenda.Agenda) {
 			if w.On(agenda.Nodes, agenda.Secrets); agenda.TakesRoom(t) {
 				w.On(agenda.Room)
 			}
+			if t.Spec.HasData() {
+				w.On(agenda.Volumes)
+			}
 			done = p.placeAtHome(t)
 		})
 		return done
 	})
+	// The first task with a new volume chooses the node for all that share it, so those with constraints go first.
+	constrained := func(t *swarmnet.Task) int {
+		return min(len(t.Spec.Placement.Constraints), len(t.Spec.LocalVolumes()), 1)
+	}
+	slices.SortStableFunc(todo, func(a, b *swarmnet.Task) int { return constrained(b) - constrained(a) })
 	for _, t := range todo {
 		if !d.Full() {
 			pass.Look(t.Service, func(*agenda.Wait) { p.place(t) })
@@ -61,7 +71,7 @@ func pending(d *state.Draft, pass *agenda.Pass) (todo []*swarmnet.Task) {
 }
 
 func newPlanner(d *state.Draft) *planner {
-	p := &planner{d: d, view: d.View().Shared(), groups: map[groupKey]*group{}}
+	p := &planner{d: d, view: d.View().Shared(), finder: homes.In(d.View()), groups: map[groupKey]*group{}}
 	p.nodes = slices.AppendSeq(make([]*swarmnet.Node, 0, d.View().NodeCount()), p.view.Nodes())
 	p.numbers, p.usage = number(p.nodes), make([]state.Usage, len(p.nodes))
 	for i, n := range p.nodes {
@@ -74,6 +84,7 @@ func newPlanner(d *state.Draft) *planner {
 type planner struct {
 	d       *state.Draft
 	view    state.Shared
+	finder  homes.Finder
 	nodes   []*swarmnet.Node
 	numbers map[swarmnet.NodeID]int
 	usage   []state.Usage
@@ -156,20 +167,41 @@ func (p *planner) place(t *swarmnet.Task) {
 		return
 	}
 	g := p.group(t)
-	why := g.stuck
-	if why == "" {
-		if i := p.best(t, g); i != noNode && p.assign(t, i) {
-			best := p.nodes[i]
-			g.load.Add(best.ID, 1)
-			if g.homes != nil {
-				g.homes[best.ID]++
-			}
-			return
-		}
-		why = p.reason(t, g)
-		g.stuck = why
+	if p.placeAtHome(t) || g.stuck == "" && p.placeWhere(t, anyNode) { // an earlier task may have given it a home
+		return
 	}
-	p.explain(t, why)
+	if g.stuck == "" {
+		g.stuck = p.reason(t, g)
+	}
+	p.explain(t, g.stuck)
+}
+
+func anyNode(int) bool { return true }
+
+// placeWhere assigns a task to the best node that meets a condition, and reports whether there is one.
+func (p *planner) placeWhere(t *swarmnet.Task, may func(node int) bool) bool {
+	g := p.group(t)
+	i := p.best(t, g, may)
+	return i != noNode && p.assignIn(g, t, i)
+}
+
+// assignIn assigns a task, and counts it in its group.
+func (p *planner) assignIn(g *group, t *swarmnet.Task, node int) bool {
+	id, counted := p.nodes[node].ID, false
+	if g.homes != nil {
+		slot, _ := p.d.View().Slot(t.Service, t.Slot)
+		counted = slot.Node == id
+	}
+	if !p.assign(t, node) {
+		return false
+	}
+	if !counted {
+		g.load.Add(id, 1)
+		if g.homes != nil {
+			g.homes[id]++
+		}
+	}
+	return true
 }
 
 // explain records why a task has no node.
@@ -179,11 +211,11 @@ func (p *planner) explain(t *swarmnet.Task, why string) {
 	}
 }
 
-// best returns the node for a task that may run anywhere, or noNode.
-func (p *planner) best(t *swarmnet.Task, g *group) int {
+// best returns the node for a task among those that meet a condition, or noNode.
+func (p *planner) best(t *swarmnet.Task, g *group, may func(node int) bool) int {
 	best := noNode
 	for _, i := range g.match {
-		if (best == noNode || p.before(g, i, best)) && p.unfitAway(t, g, i) == "" {
+		if (best == noNode || p.before(g, i, best)) && may(i) && p.unfitAway(t, g, i) == "" {
 			best = i
 		}
 	}

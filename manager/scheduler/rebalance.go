@@ -78,7 +78,7 @@ func (p *planner) nextMove(c *candidates, totals bool) (Move, bool) {
 		}
 		t := tasks[len(tasks)-1]
 		add(n, -1)
-		to, order := p.best(t, g), 0
+		to, order := p.best(t, g, anyNode), 0
 		if to != noNode {
 			order = g.load.compare(to, n)
 		}

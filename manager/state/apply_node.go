@@ -2,6 +2,7 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -222,6 +223,9 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 	}
 	x.setReports(n, nil)
 	remove[swarmnet.Node](x, n.ID)
+	for _, v := range slices.Collect(x.s.Shared().VolumesByNode(n.ID)) {
+		x.putVolume(*v)
+	}
 	x.rotateTunnelKeys()
 	x.expireGossipKeys()
 	return nil

@@ -327,6 +327,7 @@ func (c ForgetService) apply(x *tx) *Rejection {
 	}
 	for _, sl := range slices.Collect(x.s.Slots(c.ID)) {
 		remove[swarmnet.Slot](x, sl.ID)
+		x.recordVolumes(sl)
 	}
 	x.removeLogins(c.ID)
 	remove[swarmnet.Service](x, c.ID)

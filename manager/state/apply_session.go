@@ -13,9 +13,17 @@ func (c OpenSession) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
+	was := n
+	if x.s.Level() >= swarmnet.VolumeLevel {
+		n.Original = original(n, c.Description)
+		n.VolumesPending = c.HasVolumes && n.Original == nil
+	}
 	n.Description = c.Description
 	if c.NewEpoch || n.Status.Stopping == swarmnet.StopsNothing {
 		n.Status = swarmnet.NodeStatus{}
+	}
+	if was.VolumesPending && n.VolumesPending { // after a restore, the wait ends with the report and not with this
+		n.Status.Awaited = was.Status.Awaited
 	}
 	n.Status.State, n.Status.Since, n.Status.Manager, n.Status.Message = swarmnet.NodeReady, x.m.At, c.Manager, ""
 	if c.NewEpoch {
@@ -24,6 +32,14 @@ func (c OpenSession) apply(x *tx) *Rejection {
 		n.Degraded, n.Failures = nil, nil // the agent reports these again after a start
 	}
 	put(x, n)
+	if was.Epoch == 0 {
+		for _, former := range c.Former {
+			x.inherit(n, former)
+		}
+	}
+	if n.Original != nil {
+		x.holdBackSlots(n)
+	}
 	x.rejectTooNew(n)
 	x.endUnencrypted(n)
 	x.endUnfiltered(n)

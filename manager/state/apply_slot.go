@@ -39,19 +39,26 @@ func (x *tx) recordHome(t swarmnet.Task) {
 		return
 	}
 	sl, _ := x.s.Slot(t.Service, t.Slot)
-	switch state := t.Status.State; {
+	state := t.Status.State
+	if state >= swarmnet.TaskRunning && state != swarmnet.TaskRejected {
+		x.assumeWriting(t, true)
+	}
+	switch {
 	case state == swarmnet.TaskAssigned && sl.Node != t.Node:
 		sl.Node, sl.Used = t.Node, false
-	case sl.Node != t.Node || sl.Used || state < swarmnet.TaskRunning:
+	case sl.Node != t.Node || state < swarmnet.TaskRunning:
 		return
+	case sl.Used:
+		sl.Released = sl.Released && (state == swarmnet.TaskRejected || t.Desired > swarmnet.DesireRunning)
 	case state != swarmnet.TaskRejected:
-		sl.Used = true
+		sl.Used, sl.Released = true, sl.Released && t.Desired > swarmnet.DesireRunning
 	case x.s.slotHas(t, func(o swarmnet.Task) bool { return o.Node == t.Node }):
 		return
 	default:
+		x.assumeWriting(t, false)
 		sl.Node = ""
 	}
-	put(x, sl)
+	x.putSlot(sl)
 }
 
 // slotHas reports whether another task of t's slot has not ended and meets a condition.
@@ -119,13 +126,22 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 	}
 	sl, recorded := x.s.Slot(c.Service, c.Slot)
 	name := x.s.slotName(sl)
-	var away []swarmnet.Task
+	knowsVolumes := x.s.Level() >= swarmnet.VolumeLevel
+	var away, here []swarmnet.Task
 	for t := range x.s.TasksBySlot(c.Service, c.Slot) {
+		recorded = recorded || knowsVolumes && t.Slot != 0 && t.Spec.HasData() // a new slot may wait for old data
 		if t.Status.State < swarmnet.TaskAssigned || t.Status.State.Terminal() || t.Slot == 0 {
 			continue
 		}
 		switch n, _ := x.s.Node(t.Node); {
 		case n.Status.State == swarmnet.NodeReady && t.Desired == swarmnet.DesireReady && len(away) > 0:
+			here = append(here, t)
+		case n.Status.State == swarmnet.NodeReady && knowsVolumes:
+			if t.Wanted() && !c.Stop {
+				return reject(FailedPrecondition, "%s still has a task on %s: add --stop to stop it", name, n.Name()).
+					about(v)
+			}
+			here = append(here, t)
 		case n.Status.State == swarmnet.NodeReady:
 			return reject(FailedPrecondition, "%s still has a task on %s: drain that node, or scale the service down",
 				name, n.Name()).about(v)
@@ -144,7 +160,21 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 	}
 	sl, _ = x.s.Slot(c.Service, c.Slot) // it may hold addresses now
 	sl.Node, sl.Used = c.Node, c.Node != ""
-	put(x, sl)
+	if !knowsVolumes {
+		put(x, sl)
+		return nil
+	}
+	sl.Released = true
+	x.putSlot(sl)
+	for _, t := range here {
+		if t.Wanted() {
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+		}
+	}
+	if next := v.NextTask(c.Slot); c.Node != "" { // other services follow at once, even if the slot has no task
+		next.Node = c.Node
+		x.takeVolumes(next)
+	}
 	return nil
 }
 

@@ -164,6 +164,10 @@ func (c AssignTask) apply(x *tx) *Rejection {
 		put(x, e)
 	}
 	x.recordHome(t)
+	t.Generations = x.takeVolumes(t)
+	if t.Generations != nil {
+		put(x, t)
+	}
 	return nil
 }
 
@@ -178,6 +182,8 @@ func (s *State) Unfit(t swarmnet.Task, n swarmnet.Node) string {
 		return "it is shutting down"
 	case n.Spec.Availability != swarmnet.AvailabilityActive:
 		return "its availability is " + n.Spec.Availability.String()
+	case n.Original != nil && t.Slot != 0 && t.Spec.HasData():
+		return SuspectedClone
 	case n.Description.FeatureLevel < t.AgentLevel():
 		return tooOld
 	case n.Description.FeatureLevel < swarmnet.SecretLevel && s.hasLogin(t):

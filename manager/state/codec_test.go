@@ -31,7 +31,7 @@ func everyCommand() []Command {
 		Task:     swarmnet.TaskSpec{Command: []string{"sleep", "1"}, StopGracePeriod: time.Second}}
 	return []Command{
 		AnnounceStop{node, 3, true}, AwaitNode{node}, GiveUpTask{task, time.Unix(5, 0).UTC()},
-		ReleaseSlot{service, 2, node}, RebalanceService{service, []swarmnet.TaskID{task}},
+		ReleaseSlot{service, 2, node, true}, RebalanceService{service, []swarmnet.TaskID{task}},
 		PutSecret{swarmnet.Secret{Name: "a", Versions: []swarmnet.SecretVersion{{ID: "v", Data: []byte{0}}}},
 			true, true, []string{"a=b"}},
 		RemoveSecret{"v", true}, PruneSecrets{},
@@ -63,7 +63,10 @@ func everyCommand() []Command {
 		SetRaftID{node, 4},
 		ClearRaftID{node},
 		RemoveNode{node, true},
-		OpenSession{node, swarmnet.NodeDescription{Hostname: "h", VTEP: netip.MustParseAddr("192.0.2.1")}, node, true},
+		OpenSession{node, swarmnet.NodeDescription{Hostname: "h", VTEP: netip.MustParseAddr("192.0.2.1")}, node, true,
+			true, []swarmnet.NodeID{node}},
+		ReportVolumes{node, 3, []swarmnet.VolumeReport{{Name: "data", HasData: true, Written: epoch}}, true},
+		ConfirmNode{node},
 		ReportPorts{node, 3, []swarmnet.DegradedPort{{Protocol: swarmnet.UDP, Published: 53, HostIP: netip.MustParseAddr("192.0.2.1"), Why: "named (pid 7) has it"}}, []swarmnet.PartFailure{{Part: swarmnet.PartPorts, Why: "refused"}}},
 		CloseSession{node, 3, node},
 		MarkNodeDown{node, epoch},
@@ -104,7 +107,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 65 {
+	if len(seen) != len(in.Commands) || len(seen) != 67 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

@@ -98,6 +98,20 @@ type (
 		Description swarmnet.NodeDescription
 		Manager     swarmnet.NodeID
 		NewEpoch    bool // the agent was restarted
+		HasVolumes  bool // a complete ReportVolumes follows
+		// Former are the ids that the host had before it joined again. The node gets their slots.
+		Former []swarmnet.NodeID
+	}
+	// ReportVolumes records changes of a node's volumes. Complete means that the node has now reported all of them.
+	ReportVolumes struct {
+		Node     swarmnet.NodeID
+		Epoch    uint64
+		Reports  []swarmnet.VolumeReport
+		Complete bool
+	}
+	// ConfirmNode accepts a suspected clone as the node.
+	ConfirmNode struct {
+		ID swarmnet.NodeID
 	}
 	// ReportPorts records the ports that a node cannot publish and the other parts that it fails to apply. It replaces
 	// the previous report.
@@ -197,6 +211,7 @@ type (
 		Service swarmnet.ServiceID
 		Slot    uint32
 		Node    swarmnet.NodeID
+		Stop    bool // stop a task that still runs
 	}
 	// RebalanceService begins a rollout that replaces only the given tasks.
 	RebalanceService struct {

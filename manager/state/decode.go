@@ -130,7 +130,13 @@ func (d *decoding) command(m *pb.Command) Command {
 	case *pb.Command_OpenSession:
 		u := c.OpenSession
 		return OpenSession{swarmnet.NodeID(u.GetNode()), got[swarmnet.NodeDescription](d)(wire.NodeDescriptionFromProto(u.GetDescription())),
-			swarmnet.NodeID(u.GetManager()), u.GetNewEpoch()}
+			swarmnet.NodeID(u.GetManager()), u.GetNewEpoch(), u.GetHasVolumes(), ids[swarmnet.NodeID](u.GetFormer())}
+	case *pb.Command_ReportVolumes:
+		u := c.ReportVolumes
+		reports := got[[]swarmnet.VolumeReport](d)(wire.VolumeReportsFromProto(u.GetReports()))
+		return ReportVolumes{swarmnet.NodeID(u.GetNode()), u.GetEpoch(), reports, u.GetComplete()}
+	case *pb.Command_ConfirmNode:
+		return ConfirmNode{swarmnet.NodeID(c.ConfirmNode)}
 	case *pb.Command_ReportPorts:
 		u := c.ReportPorts
 		return ReportPorts{swarmnet.NodeID(u.GetNode()), u.GetEpoch(), got[[]swarmnet.DegradedPort](d)(wire.DegradedPortsFromProto(u.GetPorts())), wire.PartFailuresFromProto(u.GetFailures())}
@@ -215,7 +221,7 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 		return AwaitNode{swarmnet.NodeID(c.AwaitNode)}
 	case *pb.Command_ReleaseSlot:
 		u := c.ReleaseSlot
-		return ReleaseSlot{swarmnet.ServiceID(u.GetService()), u.GetSlot(), swarmnet.NodeID(u.GetNode())}
+		return ReleaseSlot{swarmnet.ServiceID(u.GetService()), u.GetSlot(), swarmnet.NodeID(u.GetNode()), u.GetStop()}
 	case *pb.Command_RebalanceService:
 		out := RebalanceService{ID: swarmnet.ServiceID(c.RebalanceService.GetId())}
 		for _, id := range c.RebalanceService.GetTasks() {

@@ -135,7 +135,13 @@ func encodeCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_RemoveNode{RemoveNode: &pb.RemoveNode{Id: string(c.ID), Force: c.Force}}
 	case OpenSession:
 		m.Command = &pb.Command_OpenSession{OpenSession: &pb.OpenSession{
-			Node: string(c.Node), Description: wire.NodeDescriptionToProto(c.Description), Manager: string(c.Manager), NewEpoch: c.NewEpoch}}
+			Node: string(c.Node), Description: wire.NodeDescriptionToProto(c.Description), Manager: string(c.Manager),
+			NewEpoch: c.NewEpoch, HasVolumes: c.HasVolumes, Former: ids[string](c.Former)}}
+	case ReportVolumes:
+		m.Command = &pb.Command_ReportVolumes{ReportVolumes: &pb.ReportVolumes{
+			Node: string(c.Node), Epoch: c.Epoch, Reports: wire.VolumeReportsToProto(c.Reports), Complete: c.Complete}}
+	case ConfirmNode:
+		m.Command = &pb.Command_ConfirmNode{ConfirmNode: string(c.ID)}
 	case ReportPorts:
 		m.Command = &pb.Command_ReportPorts{ReportPorts: &pb.ReportPorts{Node: string(c.Node), Epoch: c.Epoch, Ports: wire.DegradedPortsToProto(c.Ports), Failures: wire.PartFailuresToProto(c.Failures)}}
 	case CloseSession:
@@ -196,7 +202,7 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_SetUpdateStatus{SetUpdateStatus: &pb.SetUpdateStatus{
 			Id: string(c.ID), Version: c.Version, Status: wire.ServiceToProto(swarmnet.Service{Update: c.Status}).GetUpdate()}}
 	case ReleaseSlot:
-		u := &pb.ReleaseSlot{Service: string(c.Service), Slot: c.Slot, Node: string(c.Node)}
+		u := &pb.ReleaseSlot{Service: string(c.Service), Slot: c.Slot, Node: string(c.Node), Stop: c.Stop}
 		m.Command = &pb.Command_ReleaseSlot{ReleaseSlot: u}
 	case RebalanceService:
 		u := &pb.RebalanceService{Id: string(c.ID)}
@@ -263,4 +269,11 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 		return nil, fmt.Errorf("%T is not a command that can be encoded", c)
 	}
 	return m, nil
+}
+
+func ids[To, From ~string](all []From) (out []To) {
+	for _, id := range all {
+		out = append(out, To(id))
+	}
+	return out
 }

@@ -34,6 +34,9 @@ const (
 	byEndpointTask           // task, endpoint
 	byHolder                 // network, address → holder
 	bySecretName             // kind, name → secret
+	byVolumeNode             // node, copy
+	byVolumeSlot             // copy, "w" or "r", slot
+	byVolumeService          // name of a volume as in the spec, service, unless it is being removed
 	indexes
 )
 
@@ -94,6 +97,9 @@ func serviceEntries(_ *State, v swarmnet.Service, out emit) {
 	}
 	out(byServiceName, v.Spec.Name, string(v.ID))
 	out(byServiceCase, caseKey(v.Spec.Name)+v.Spec.Name, "")
+	for _, u := range v.Spec.Task.LocalVolumes() {
+		out(byVolumeService, join(u.Name, v.ID), "")
+	}
 	for _, ports := range [][]swarmnet.PortSpec{v.Spec.Ports, v.Ports} {
 		for _, p := range ports {
 			if p.Published != 0 {
@@ -154,6 +160,16 @@ func slotEntries(_ *State, sl swarmnet.Slot, out emit) {
 	for _, a := range sl.Addrs {
 		out(byHolder, join(a.Network, addrKey(a.Addr.Addr())), holdSlot+sl.ID)
 	}
+	for _, name := range sl.Writes {
+		out(byVolumeSlot, join(swarmnet.VolumeCopyID(name, sl.Node), join("w", sl.ID)), "")
+	}
+	for _, name := range sl.Reads {
+		out(byVolumeSlot, join(swarmnet.VolumeCopyID(name, sl.Node), join("r", sl.ID)), "")
+	}
+}
+
+func volumeEntries(_ *State, c swarmnet.VolumeCopy, out emit) {
+	out(byVolumeNode, join(c.Node, c.ID), "")
 }
 
 func secretEntries(_ *State, v swarmnet.Secret, out emit) {

@@ -19,6 +19,7 @@ const (
 	KindAdminCert Kind = "admin-cert"
 	KindSlot      Kind = "slot"
 	KindFloating  Kind = "address"
+	KindVolume    Kind = "volume"
 	KindSecret    Kind = "secret" // configs and logins are stored as such, too; their events have their own kinds
 )
 
@@ -34,6 +35,7 @@ type objects struct {
 	slots      table[*item[swarmnet.Slot]]
 	secrets    table[*item[swarmnet.Secret]]
 	floating   table[*item[swarmnet.FloatingAddress]]
+	volumes    table[*item[swarmnet.VolumeCopy]]
 }
 
 // kinds describes the stored kinds, in the order of a snapshot. Networks precede the objects that hold their addresses.
@@ -108,5 +110,12 @@ var kinds = []kind{
 		key:      func(v *swarmnet.FloatingAddress) (string, *swarmnet.Meta) { return string(v.ID), &v.Meta },
 		title:    func(v swarmnet.FloatingAddress) string { return v.Spec.Name },
 		settings: []string{"Spec", "Move"},
+	},
+	&kindOf[swarmnet.VolumeCopy, *pb.VolumeCopy]{
+		name: KindVolume, to: wire.VolumeCopyToProto, from: wire.VolumeCopyFromProto,
+		table:   func(s *State) *table[*item[swarmnet.VolumeCopy]] { return &s.volumes },
+		key:     func(v *swarmnet.VolumeCopy) (string, *swarmnet.Meta) { return v.ID, &v.Meta },
+		title:   func(v swarmnet.VolumeCopy) string { return v.Name },
+		entries: volumeEntries,
 	},
 }

@@ -39,6 +39,9 @@ func (c RaiseLevel) apply(x *tx) *Rejection {
 		if had < swarmnet.SlotLevel && c.Level >= swarmnet.SlotLevel {
 			x.recordHomes()
 		}
+		if had < swarmnet.VolumeLevel && c.Level >= swarmnet.VolumeLevel {
+			x.recordSlotVolumes()
+		}
 	}
 	return nil
 }

@@ -84,7 +84,13 @@ func (x *tx) awaitNodes(copied *State, former []swarmnet.Node) {
 				State: swarmnet.NodeDisconnected, Since: x.m.At, Awaited: r.Due,
 				Message: "awaited after the recovery of the cluster",
 			}
+			n.VolumesPending = min(x.s.Level(), n.Description.FeatureLevel) >= swarmnet.VolumeLevel
 			put(x, n)
+		}
+	}
+	for t := range copied.Tasks() {
+		if aboutToStart(t) && x.s.Level() >= swarmnet.VolumeLevel { // its data may have moved since
+			x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown})
 		}
 	}
 	for n := range copied.Networks() {

@@ -91,3 +91,10 @@ func (t *table[V]) prefix(p string) iter.Seq2[string, V] {
 }
 
 func (t *table[V]) all() iter.Seq2[string, V] { return t.from("") }
+
+func (t *table[V]) hasPrefix(p string) bool {
+	for range t.prefix(p) {
+		return true
+	}
+	return false
+}

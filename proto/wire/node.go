@@ -118,6 +118,7 @@ func NodeToProto(n swarmnet.Node) *pb.Node {
 		Ingress: each(n.Ingress, prefixTo), CertSerial: n.CertSerial, RootStage: n.RootStage,
 		Applied: n.Applied, Degraded: DegradedPortsToProto(n.Degraded),
 		Failures: PartFailuresToProto(n.Failures), SpecUpdated: n.SpecUpdated,
+		VolumesPending: n.VolumesPending, Original: machineTo(n.Original),
 	}
 }
 
@@ -132,6 +133,7 @@ func (d *decoder) node(m *pb.Node) swarmnet.Node {
 		CertSerial: m.GetCertSerial(), RootStage: m.GetRootStage(),
 		Applied: m.GetApplied(), Degraded: decodeEach(d, m.GetDegraded(), (*decoder).degradedPort),
 		Failures: PartFailuresFromProto(m.GetFailures()), SpecUpdated: m.GetSpecUpdated(),
+		VolumesPending: m.GetVolumesPending(), Original: d.machine(m.GetOriginal()),
 	}
 }
 
@@ -152,4 +154,18 @@ func (d *decoder) degradedPort(m *pb.DegradedPort) swarmnet.DegradedPort {
 		Protocol: enumFrom(d, "protocol", m.GetProtocol(), swarmnet.SCTP), Published: d.port("port.published", m.GetPublished()),
 		HostIP: d.addr("port.host_ip", m.GetHostIp()), Why: m.GetWhy(),
 	}
+}
+
+func machineTo(m *swarmnet.Machine) *pb.Machine {
+	if m == nil {
+		return nil
+	}
+	return &pb.Machine{Hostname: m.Hostname, Addr: addrTo(m.Addr)}
+}
+
+func (d *decoder) machine(m *pb.Machine) *swarmnet.Machine {
+	if m == nil {
+		return nil
+	}
+	return &swarmnet.Machine{Hostname: m.GetHostname(), Addr: d.addr("machine.addr", m.GetAddr())}
 }

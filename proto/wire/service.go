@@ -102,7 +102,7 @@ func ServiceToProto(s swarmnet.Service) *pb.Service {
 func ServiceStatusToProto(s swarmnet.ServiceStatus) *pb.ServiceStatus {
 	return &pb.ServiceStatus{
 		Converged: s.Converged, Running: s.Running, Desired: s.Desired, Updated: s.Updated, Nodes: s.Nodes, Answering: s.Answering,
-		Completed: s.Completed,
+		Completed: s.Completed, Warnings: s.Warnings,
 		Problems: each(s.Problems, func(p swarmnet.ServiceProblem) *pb.ServiceProblem {
 			m := &pb.ServiceProblem{Reason: text(p.Reason), Failed: p.Failed, Task: string(p.Task), TaskName: p.TaskName, Node: string(p.Node), NodeName: p.NodeName}
 			if p.Task != "" {
@@ -118,7 +118,7 @@ func ServiceStatusFromProto(m *pb.ServiceStatus) (swarmnet.ServiceStatus, error)
 	return decode(func(d *decoder, m *pb.ServiceStatus) swarmnet.ServiceStatus {
 		return swarmnet.ServiceStatus{
 			Converged: m.GetConverged(), Running: m.GetRunning(), Desired: m.GetDesired(), Updated: m.GetUpdated(), Nodes: m.GetNodes(), Answering: m.GetAnswering(),
-			Completed: m.GetCompleted(),
+			Completed: m.GetCompleted(), Warnings: m.GetWarnings(),
 			Problems: each(m.GetProblems(), func(p *pb.ServiceProblem) swarmnet.ServiceProblem {
 				return swarmnet.ServiceProblem{
 					Reason: p.GetReason(), Failed: p.GetFailed(), Task: swarmnet.TaskID(p.GetTask()), TaskName: p.GetTaskName(),

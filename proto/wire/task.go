@@ -120,7 +120,7 @@ func TaskToProto(t swarmnet.Task) *pb.Task {
 		Desired: enumTo[pb.DesiredState](t.Desired), Status: TaskStatusToProto(t.Status), NotBefore: timeTo(t.NotBefore),
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
 		Displaced:     t.Displaced,
-		ServiceLabels: labels(t.ServiceLabels),
+		ServiceLabels: labels(t.ServiceLabels), Generations: t.Generations,
 		Attempts: each(t.Attempts, func(a swarmnet.Attempts) *pb.Attempts {
 			return &pb.Attempts{Count: a.Count, Last: timeTo(a.Last)}
 		}),
@@ -138,7 +138,7 @@ func (d *decoder) task(m *pb.Task) swarmnet.Task {
 		Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec), Desired: d.desired(m.GetDesired()), Status: d.taskStatus(m.GetStatus()), NotBefore: d.time("task.not_before", m.GetNotBefore()),
 		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: swarmnet.ServiceID(m.GetMember()),
 		Displaced:     m.GetDisplaced(),
-		ServiceLabels: labels(m.GetServiceLabels()),
+		ServiceLabels: labels(m.GetServiceLabels()), Generations: m.GetGenerations(),
 		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) swarmnet.Attempts {
 			return swarmnet.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}
 		}),

@@ -27,6 +27,7 @@ const (
 	ofSecrets
 	ofSecretUsers
 	ofRoom
+	ofVolumes
 )
 
 var (
@@ -38,6 +39,7 @@ var (
 	Secrets     = Topic{kind: ofSecrets}
 	SecretUsers = Topic{kind: ofSecretUsers} // a service or task may have ceased to use a version of a secret
 	Room        = Topic{kind: ofRoom}        // the tasks for which TakesRoom holds
+	Volumes     = Topic{kind: ofVolumes}     // the volumes of all nodes, and the slots and services that have some
 )
 
 // Acknowledgements stands for those of all nodes.
@@ -78,12 +80,15 @@ func (c change) topics(r state.Ref) {
 			c.emit(Addresses(e.Network))
 		})
 	case state.KindSlot:
+		c.emit(Volumes)
 		both(c, state.Shared.Slot, r, func(sl *swarmnet.Slot) {
 			c.wake(sl.Service)
 			for _, a := range sl.Addrs {
 				c.emit(Addresses(a.Network))
 			}
 		})
+	case state.KindVolume:
+		c.emit(Volumes)
 	case state.KindSecret:
 		c.emit(Secrets)
 	case state.KindAdminCert, state.KindFloating:
@@ -116,6 +121,9 @@ func (c change) node(id swarmnet.NodeID) {
 
 func (c change) service(v *swarmnet.Service) {
 	c.emit(Services)
+	if v.Spec.Task.HasData() {
+		c.emit(Volumes)
+	}
 	if len(v.Spec.Task.Secrets) > 0 || v.Previous != nil && len(v.Previous.Task.Secrets) > 0 {
 		c.emit(SecretUsers)
 	}

@@ -90,7 +90,7 @@ func (in Input) All() []Finding {
 	if in.NoQuorum {
 		return sorted(append(out, in.noQuorum()))
 	}
-	out = slices.Concat(out, in.budget(), in.networks(), in.addresses(out))
+	out = slices.Concat(out, in.budget(), in.networks(), in.addresses(out), in.volumes())
 	tasks := in.checkedTasks()
 	for s := range in.View.Services() {
 		out = append(out, in.service(s, tasks)...)

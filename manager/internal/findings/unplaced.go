@@ -20,7 +20,10 @@ func (in Input) unplaced(s swarmnet.Service, status swarmnet.ServiceStatus) (out
 		t := in.View.Shared().Task(p.Task)
 		if _, waits := swarmnet.WaitingSlot(p.Reason); waits {
 			found, cure, _ := strings.Cut(p.Reason, "): ")
-			out = append(out, o.wrong("slots", found+")", "bring the node back; or "+cure))
+			if !swarmnet.AwaitsDecision(p.Reason) {
+				cure = "bring the node back; or " + cure
+			}
+			out = append(out, o.wrong("slots", found+")", cure))
 			continue
 		}
 		switch {

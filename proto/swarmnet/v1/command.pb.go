@@ -152,6 +152,8 @@ type Command struct {
 	//	*Command_MoveFloating
 	//	*Command_RemoveFloating
 	//	*Command_ReportFloating
+	//	*Command_ReportVolumes
+	//	*Command_ConfirmNode
 	//	*Command_CreateTask
 	//	*Command_AllocateTask
 	//	*Command_AssignTask
@@ -661,6 +663,24 @@ func (x *Command) GetReportFloating() *ReportFloating {
 	return nil
 }
 
+func (x *Command) GetReportVolumes() *ReportVolumes {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ReportVolumes); ok {
+			return x.ReportVolumes
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetConfirmNode() string {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ConfirmNode); ok {
+			return x.ConfirmNode
+		}
+	}
+	return ""
+}
+
 func (x *Command) GetCreateTask() *Task {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateTask); ok {
@@ -1024,6 +1044,14 @@ type Command_ReportFloating struct {
 	ReportFloating *ReportFloating `protobuf:"bytes,134,opt,name=report_floating,json=reportFloating,proto3,oneof"`
 }
 
+type Command_ReportVolumes struct {
+	ReportVolumes *ReportVolumes `protobuf:"bytes,140,opt,name=report_volumes,json=reportVolumes,proto3,oneof"`
+}
+
+type Command_ConfirmNode struct {
+	ConfirmNode string `protobuf:"bytes,141,opt,name=confirm_node,json=confirmNode,proto3,oneof"`
+}
+
 type Command_CreateTask struct {
 	CreateTask *Task `protobuf:"bytes,50,opt,name=create_task,json=createTask,proto3,oneof"`
 }
@@ -1192,6 +1220,10 @@ func (*Command_MoveFloating) isCommand_Command() {}
 func (*Command_RemoveFloating) isCommand_Command() {}
 
 func (*Command_ReportFloating) isCommand_Command() {}
+
+func (*Command_ReportVolumes) isCommand_Command() {}
+
+func (*Command_ConfirmNode) isCommand_Command() {}
 
 func (*Command_CreateTask) isCommand_Command() {}
 
@@ -1764,7 +1796,10 @@ type OpenSession struct {
 	// Node id of the manager.
 	Manager string `protobuf:"bytes,3,opt,name=manager,proto3" json:"manager,omitempty"`
 	// The agent was restarted.
-	NewEpoch      bool `protobuf:"varint,4,opt,name=new_epoch,json=newEpoch,proto3" json:"new_epoch,omitempty"`
+	NewEpoch bool `protobuf:"varint,4,opt,name=new_epoch,json=newEpoch,proto3" json:"new_epoch,omitempty"`
+	// See Hello.
+	HasVolumes    bool     `protobuf:"varint,5,opt,name=has_volumes,json=hasVolumes,proto3" json:"has_volumes,omitempty"`
+	Former        []string `protobuf:"bytes,6,rep,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1825,6 +1860,20 @@ func (x *OpenSession) GetNewEpoch() bool {
 		return x.NewEpoch
 	}
 	return false
+}
+
+func (x *OpenSession) GetHasVolumes() bool {
+	if x != nil {
+		return x.HasVolumes
+	}
+	return false
+}
+
+func (x *OpenSession) GetFormer() []string {
+	if x != nil {
+		return x.Former
+	}
+	return nil
 }
 
 type CloseSession struct {
@@ -2609,6 +2658,7 @@ type ReleaseSlot struct {
 	Slot    uint32                 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
 	// Empty: any node.
 	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Stop          bool   `protobuf:"varint,4,opt,name=stop,proto3" json:"stop,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2662,6 +2712,13 @@ func (x *ReleaseSlot) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *ReleaseSlot) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
 }
 
 type RebalanceService struct {
@@ -2951,6 +3008,74 @@ func (x *MoveFloating) GetTo() string {
 	return ""
 }
 
+type ReportVolumes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Reports       []*VolumeReport        `protobuf:"bytes,3,rep,name=reports,proto3" json:"reports,omitempty"`
+	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportVolumes) Reset() {
+	*x = ReportVolumes{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportVolumes) ProtoMessage() {}
+
+func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
+func (*ReportVolumes) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ReportVolumes) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ReportVolumes) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ReportVolumes) GetReports() []*VolumeReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+func (x *ReportVolumes) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 type ReportFloating struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -2962,7 +3087,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2974,7 +3099,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2987,7 +3112,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -3022,7 +3147,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3034,7 +3159,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3047,7 +3172,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -3074,7 +3199,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3086,7 +3211,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3099,7 +3224,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -3126,7 +3251,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3263,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3276,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -3182,7 +3307,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3194,7 +3319,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3207,7 +3332,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -3252,7 +3377,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3389,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3402,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -3325,7 +3450,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3462,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3475,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -3377,7 +3502,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3514,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3527,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -3436,7 +3561,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3448,7 +3573,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3461,7 +3586,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -3511,7 +3636,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3523,7 +3648,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3536,7 +3661,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -3601,7 +3726,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3613,7 +3738,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3626,7 +3751,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -3661,7 +3786,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3673,7 +3798,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3686,7 +3811,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -3719,7 +3844,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3731,7 +3856,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3744,7 +3869,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -3784,7 +3909,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +3921,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +3934,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -3873,6 +3998,7 @@ type SnapshotItem struct {
 	//	*SnapshotItem_Slot
 	//	*SnapshotItem_Secret
 	//	*SnapshotItem_Floating
+	//	*SnapshotItem_Volume
 	Item          isSnapshotItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3880,7 +4006,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +4018,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +4031,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -4041,6 +4167,15 @@ func (x *SnapshotItem) GetFloating() *FloatingAddress {
 	return nil
 }
 
+func (x *SnapshotItem) GetVolume() *VolumeCopy {
+	if x != nil {
+		if x, ok := x.Item.(*SnapshotItem_Volume); ok {
+			return x.Volume
+		}
+	}
+	return nil
+}
+
 type isSnapshotItem_Item interface {
 	isSnapshotItem_Item()
 }
@@ -4101,6 +4236,10 @@ type SnapshotItem_Floating struct {
 	Floating *FloatingAddress `protobuf:"bytes,14,opt,name=floating,proto3,oneof"`
 }
 
+type SnapshotItem_Volume struct {
+	Volume *VolumeCopy `protobuf:"bytes,15,opt,name=volume,proto3,oneof"`
+}
+
 func (*SnapshotItem_Header) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Cluster) isSnapshotItem_Item() {}
@@ -4129,6 +4268,8 @@ func (*SnapshotItem_Secret) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Floating) isSnapshotItem_Item() {}
 
+func (*SnapshotItem_Volume) isSnapshotItem_Item() {}
+
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Feature level of the cluster.
@@ -4145,7 +4286,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4298,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4311,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -4218,7 +4359,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +4371,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +4384,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -4293,7 +4434,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4305,7 +4446,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4318,7 +4459,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -4354,7 +4495,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4507,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4520,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -4400,12 +4541,12 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"\xb2\x01\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xb2\x01\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
-	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xb9!\n" +
+	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\"\xb1\"\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -4464,7 +4605,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fupdate_floating\x18\x83\x01 \x01(\v2\x1b.swarmnet.v1.UpdateFloatingB\x04\x90\xb5\x18\x04H\x00R\x0eupdateFloating\x12G\n" +
 	"\rmove_floating\x18\x84\x01 \x01(\v2\x19.swarmnet.v1.MoveFloatingB\x04\x90\xb5\x18\x04H\x00R\fmoveFloating\x120\n" +
 	"\x0fremove_floating\x18\x85\x01 \x01(\tB\x04\x90\xb5\x18\x04H\x00R\x0eremoveFloating\x12M\n" +
-	"\x0freport_floating\x18\x86\x01 \x01(\v2\x1b.swarmnet.v1.ReportFloatingB\x04\x90\xb5\x18\x04H\x00R\x0ereportFloating\x124\n" +
+	"\x0freport_floating\x18\x86\x01 \x01(\v2\x1b.swarmnet.v1.ReportFloatingB\x04\x90\xb5\x18\x04H\x00R\x0ereportFloating\x12J\n" +
+	"\x0ereport_volumes\x18\x8c\x01 \x01(\v2\x1a.swarmnet.v1.ReportVolumesB\x04\x90\xb5\x18\x05H\x00R\rreportVolumes\x12*\n" +
+	"\fconfirm_node\x18\x8d\x01 \x01(\tB\x04\x90\xb5\x18\x05H\x00R\vconfirmNode\x124\n" +
 	"\vcreate_task\x182 \x01(\v2\x11.swarmnet.v1.TaskH\x00R\n" +
 	"createTask\x12@\n" +
 	"\rallocate_task\x183 \x01(\v2\x19.swarmnet.v1.AllocateTaskH\x00R\fallocateTask\x12:\n" +
@@ -4522,12 +4665,15 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x98\x01\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"\xe5\x01\n" +
 	"\vOpenSession\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12>\n" +
 	"\vdescription\x18\x02 \x01(\v2\x1c.swarmnet.v1.NodeDescriptionR\vdescription\x12\x18\n" +
 	"\amanager\x18\x03 \x01(\tR\amanager\x12\x1b\n" +
-	"\tnew_epoch\x18\x04 \x01(\bR\bnewEpoch\"R\n" +
+	"\tnew_epoch\x18\x04 \x01(\bR\bnewEpoch\x12)\n" +
+	"\vhas_volumes\x18\x05 \x01(\bB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\n" +
+	"hasVolumes\x12 \n" +
+	"\x06former\x18\x06 \x03(\tB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x06former\"R\n" +
 	"\fCloseSession\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -4578,11 +4724,12 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fSetUpdateStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x121\n" +
-	"\x06status\x18\x03 \x01(\v2\x19.swarmnet.v1.UpdateStatusR\x06status\"O\n" +
+	"\x06status\x18\x03 \x01(\v2\x19.swarmnet.v1.UpdateStatusR\x06status\"i\n" +
 	"\vReleaseSlot\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"8\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x18\n" +
+	"\x04stop\x18\x04 \x01(\bB\x04\x90\xb5\x18\x05R\x04stop\"8\n" +
 	"\x10RebalanceService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"\x9c\x01\n" +
@@ -4601,7 +4748,12 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\".\n" +
 	"\fMoveFloating\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\tR\x02to\"q\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\"\x8a\x01\n" +
+	"\rReportVolumes\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x123\n" +
+	"\areports\x18\x03 \x03(\v2\x19.swarmnet.v1.VolumeReportR\areports\x12\x1a\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"q\n" +
 	"\x0eReportFloating\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x125\n" +
@@ -4671,7 +4823,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\"\xec\x05\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\xa5\x06\n" +
 	"\fSnapshotItem\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.swarmnet.v1.SnapshotHeaderH\x00R\x06header\x120\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\acluster\x12'\n" +
@@ -4688,7 +4840,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"admin_cert\x18\v \x01(\v2\x16.swarmnet.v1.AdminCertB\x04\x90\xb5\x18\x03H\x00R\tadminCert\x12-\n" +
 	"\x04slot\x18\f \x01(\v2\x11.swarmnet.v1.SlotB\x04\x90\xb5\x18\x04H\x00R\x04slot\x123\n" +
 	"\x06secret\x18\r \x01(\v2\x13.swarmnet.v1.SecretB\x04\x90\xb5\x18\x04H\x00R\x06secret\x12@\n" +
-	"\bfloating\x18\x0e \x01(\v2\x1c.swarmnet.v1.FloatingAddressB\x04\x90\xb5\x18\x04H\x00R\bfloatingB\x06\n" +
+	"\bfloating\x18\x0e \x01(\v2\x1c.swarmnet.v1.FloatingAddressB\x04\x90\xb5\x18\x04H\x00R\bfloating\x127\n" +
+	"\x06volume\x18\x0f \x01(\v2\x17.swarmnet.v1.VolumeCopyB\x04\x90\xb5\x18\x05H\x00R\x06volumeB\x06\n" +
 	"\x04item\"\x82\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -4722,7 +4875,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -4756,73 +4909,76 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*RemoveSecret)(nil),          // 29: swarmnet.v1.RemoveSecret
 	(*UpdateFloating)(nil),        // 30: swarmnet.v1.UpdateFloating
 	(*MoveFloating)(nil),          // 31: swarmnet.v1.MoveFloating
-	(*ReportFloating)(nil),        // 32: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 33: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 34: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 35: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 36: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 37: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 38: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 39: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 40: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 41: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 42: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 43: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 44: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 45: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 46: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 47: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 48: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 49: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 50: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 51: google.protobuf.Timestamp
-	(*Origin)(nil),                // 52: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 53: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 54: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 55: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 56: swarmnet.v1.Node
-	(*Network)(nil),               // 57: swarmnet.v1.Network
-	(*Service)(nil),               // 58: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 59: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 60: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 61: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 62: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 63: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 64: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 65: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 66: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 67: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 68: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 69: swarmnet.v1.PartFailure
-	(*Prefix)(nil),                // 70: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 71: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 72: swarmnet.v1.IPAMConfig
-	(*ServiceSpec)(nil),           // 73: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 74: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 75: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 76: swarmnet.v1.UpdateStatus
-	(*Secret)(nil),                // 77: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 78: swarmnet.v1.FloatingSpec
-	(*FloatingReport)(nil),        // 79: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 80: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 81: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 82: swarmnet.v1.TaskStatus
-	(*NetworkAttachment)(nil),     // 83: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 84: google.protobuf.Duration
-	(*Slot)(nil),                  // 85: swarmnet.v1.Slot
+	(*ReportVolumes)(nil),         // 32: swarmnet.v1.ReportVolumes
+	(*ReportFloating)(nil),        // 33: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 34: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 35: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 36: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 37: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 38: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 39: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 40: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 41: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 42: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 43: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 44: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 45: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 46: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 47: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 48: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 49: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 50: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 51: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 52: google.protobuf.Timestamp
+	(*Origin)(nil),                // 53: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 54: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 55: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 56: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 57: swarmnet.v1.Node
+	(*Network)(nil),               // 58: swarmnet.v1.Network
+	(*Service)(nil),               // 59: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 60: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 61: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 62: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 63: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 64: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 65: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 66: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 67: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 68: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 69: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 70: swarmnet.v1.PartFailure
+	(*Prefix)(nil),                // 71: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 72: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 73: swarmnet.v1.IPAMConfig
+	(*ServiceSpec)(nil),           // 74: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 75: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 76: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 77: swarmnet.v1.UpdateStatus
+	(*Secret)(nil),                // 78: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 79: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 80: swarmnet.v1.VolumeReport
+	(*FloatingReport)(nil),        // 81: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 82: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 83: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 84: swarmnet.v1.TaskStatus
+	(*NetworkAttachment)(nil),     // 85: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 86: google.protobuf.Duration
+	(*Slot)(nil),                  // 87: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 88: swarmnet.v1.VolumeCopy
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	51,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	52,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	52,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	53,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	54,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	53,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	54,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	55,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,   // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,   // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	55,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	56,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,   // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,   // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	56,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	57,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,   // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,   // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,   // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -4835,11 +4991,11 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18,  // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14,  // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16,  // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	57,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	58,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19,  // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
 	20,  // 25: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
 	21,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
-	58,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	59,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	22,  // 28: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
 	23,  // 29: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
 	24,  // 30: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
@@ -4848,79 +5004,82 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	27,  // 33: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
 	28,  // 34: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
 	29,  // 35: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	59,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	60,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
 	30,  // 37: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
 	31,  // 38: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	32,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
-	60,  // 40: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	34,  // 41: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	35,  // 42: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	36,  // 43: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	37,  // 44: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	38,  // 45: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	33,  // 46: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	41,  // 47: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	42,  // 48: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	39,  // 49: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	43,  // 50: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	61,  // 51: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,   // 52: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	54,  // 53: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	62,  // 54: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	56,  // 55: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	63,  // 56: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	64,  // 57: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	65,  // 58: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	65,  // 59: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	66,  // 60: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	62,  // 61: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	67,  // 62: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	68,  // 63: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	69,  // 64: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	51,  // 65: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	70,  // 66: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	71,  // 67: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	72,  // 68: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	70,  // 69: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	70,  // 70: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	73,  // 71: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	74,  // 72: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	75,  // 73: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	76,  // 74: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	77,  // 75: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	78,  // 76: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	79,  // 77: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	51,  // 78: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	80,  // 79: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	81,  // 80: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	82,  // 81: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	40,  // 82: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	60,  // 83: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	80,  // 84: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	83,  // 85: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	84,  // 86: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	83,  // 87: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	45,  // 88: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	47,  // 89: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	53,  // 90: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	56,  // 91: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	57,  // 92: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	58,  // 93: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	60,  // 94: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	80,  // 95: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	48,  // 96: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	49,  // 97: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	50,  // 98: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	61,  // 99: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	85,  // 100: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	77,  // 101: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	59,  // 102: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	44,  // 103: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	104, // [104:104] is the sub-list for method output_type
-	104, // [104:104] is the sub-list for method input_type
-	104, // [104:104] is the sub-list for extension type_name
-	104, // [104:104] is the sub-list for extension extendee
-	0,   // [0:104] is the sub-list for field type_name
+	33,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	32,  // 40: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
+	61,  // 41: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	35,  // 42: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	36,  // 43: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	37,  // 44: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	38,  // 45: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	39,  // 46: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	34,  // 47: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	42,  // 48: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	43,  // 49: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	40,  // 50: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	44,  // 51: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	62,  // 52: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,   // 53: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	55,  // 54: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	63,  // 55: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	57,  // 56: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	64,  // 57: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	65,  // 58: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	66,  // 59: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	66,  // 60: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	67,  // 61: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	63,  // 62: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	68,  // 63: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	69,  // 64: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	70,  // 65: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	52,  // 66: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	71,  // 67: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	72,  // 68: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	73,  // 69: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	71,  // 70: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	71,  // 71: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	74,  // 72: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	75,  // 73: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	76,  // 74: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	77,  // 75: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	78,  // 76: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	79,  // 77: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	80,  // 78: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	81,  // 79: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	52,  // 80: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	82,  // 81: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	83,  // 82: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	84,  // 83: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	41,  // 84: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	61,  // 85: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	82,  // 86: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	85,  // 87: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	86,  // 88: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	85,  // 89: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	46,  // 90: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	48,  // 91: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	54,  // 92: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	57,  // 93: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	58,  // 94: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	59,  // 95: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	61,  // 96: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	82,  // 97: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	49,  // 98: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	50,  // 99: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	51,  // 100: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	62,  // 101: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	87,  // 102: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	78,  // 103: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	60,  // 104: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	88,  // 105: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	45,  // 106: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	107, // [107:107] is the sub-list for method output_type
+	107, // [107:107] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -4933,6 +5092,7 @@ func file_swarmnet_v1_command_proto_init() {
 	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
+	file_swarmnet_v1_volumes_proto_init()
 	file_swarmnet_v1_command_proto_msgTypes[1].OneofWrappers = []any{
 		(*Command_CreateCluster)(nil),
 		(*Command_UpdateCluster)(nil),
@@ -4984,6 +5144,8 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_MoveFloating)(nil),
 		(*Command_RemoveFloating)(nil),
 		(*Command_ReportFloating)(nil),
+		(*Command_ReportVolumes)(nil),
+		(*Command_ConfirmNode)(nil),
 		(*Command_CreateTask)(nil),
 		(*Command_AllocateTask)(nil),
 		(*Command_AssignTask)(nil),
@@ -5002,7 +5164,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[46].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[47].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -5017,6 +5179,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*SnapshotItem_Slot)(nil),
 		(*SnapshotItem_Secret)(nil),
 		(*SnapshotItem_Floating)(nil),
+		(*SnapshotItem_Volume)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5024,7 +5187,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -77,7 +77,9 @@ type ReleaseSlotRequest struct {
 	// Number of the slot.
 	Slot uint32 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
 	// Name or id of the node that has the data now. Empty: any node may run the slot.
-	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	// Stop the slot's task if it still runs.
+	Stop          bool `protobuf:"varint,4,opt,name=stop,proto3" json:"stop,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -131,6 +133,13 @@ func (x *ReleaseSlotRequest) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *ReleaseSlotRequest) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
 }
 
 type RebalanceServicesRequest struct {
@@ -3104,7 +3113,7 @@ type Event struct {
 	// Time of the change.
 	At *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
 	// Type of the object: "cluster", "node", "network", "service", "task", "endpoint", "slot", "secret", "config",
-	// "login", "address" or "admin-cert". In events of a single node: "node", "network" or "sandbox".
+	// "login", "volume", "address" or "admin-cert". In events of a single node: "node", "network" or "sandbox".
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// "create", "update" or "remove". In events of a single node also "start", "stop", "die", "rename", "connect",
 	// "disconnect", and "drift" if the node has repaired its kernel state.
@@ -3437,13 +3446,14 @@ var File_swarmnet_v1_control_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"\x1d\n" +
+	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x1d\n" +
 	"\tObjectRef\x12\x10\n" +
-	"\x03ref\x18\x01 \x01(\tR\x03ref\"V\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\"j\n" +
 	"\x12ReleaseSlotRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x12\n" +
+	"\x04stop\x18\x04 \x01(\bR\x04stop\"O\n" +
 	"\x18RebalanceServicesRequest\x12\x1a\n" +
 	"\bservices\x18\x01 \x03(\tR\bservices\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"z\n" +
@@ -3670,7 +3680,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\xd3\x1c\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\x86\x1e\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -3682,7 +3692,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\tListNodes\x12\x1d.swarmnet.v1.ListNodesRequest\x1a\x1e.swarmnet.v1.ListNodesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12?\n" +
 	"\aGetNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x11.swarmnet.v1.Node\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12F\n" +
 	"\n" +
-	"UpdateNode\x12\x1e.swarmnet.v1.UpdateNodeRequest\x1a\x11.swarmnet.v1.Node\"\x05\x8a\xb5\x18\x01\x04\x12T\n" +
+	"UpdateNode\x12\x1e.swarmnet.v1.UpdateNodeRequest\x1a\x11.swarmnet.v1.Node\"\x05\x8a\xb5\x18\x01\x04\x12?\n" +
+	"\vConfirmNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x11.swarmnet.v1.Node\"\x05\x8a\xb5\x18\x01\x04\x12T\n" +
 	"\n" +
 	"RemoveNode\x12\x1e.swarmnet.v1.RemoveNodeRequest\x1a\x1f.swarmnet.v1.RemoveNodeResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
 	"\bDiffNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x15.swarmnet.v1.NodeDiff\"\n" +
@@ -3695,7 +3706,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
-	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12m\n" +
+	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12p\n" +
+	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12m\n" +
 	"\x11RebalanceServices\x12%.swarmnet.v1.RebalanceServicesRequest\x1a&.swarmnet.v1.RebalanceServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
 	"\fListServices\x12 .swarmnet.v1.ListServicesRequest\x1a!.swarmnet.v1.ListServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
@@ -3813,15 +3825,17 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*Endpoint)(nil),                      // 76: swarmnet.v1.Endpoint
 	(*Cluster)(nil),                       // 77: swarmnet.v1.Cluster
 	(*Origin)(nil),                        // 78: swarmnet.v1.Origin
-	(*ListSecretsRequest)(nil),            // 79: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 80: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 81: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 82: swarmnet.v1.NodeDiff
-	(*PutSecretResponse)(nil),             // 83: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 84: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 85: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 86: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 87: swarmnet.v1.SetServiceLoginResponse
+	(*ListClusterVolumesRequest)(nil),     // 79: swarmnet.v1.ListClusterVolumesRequest
+	(*ListSecretsRequest)(nil),            // 80: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 81: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 82: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 83: swarmnet.v1.NodeDiff
+	(*ListClusterVolumesResponse)(nil),    // 84: swarmnet.v1.ListClusterVolumesResponse
+	(*PutSecretResponse)(nil),             // 85: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 86: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 87: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 88: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 89: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	4,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
@@ -3893,81 +3907,85 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	14,  // 66: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
 	0,   // 67: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
 	17,  // 68: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	18,  // 69: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 70: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	20,  // 71: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	21,  // 72: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 73: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	24,  // 74: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 75: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	32,  // 76: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	33,  // 77: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,   // 78: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	2,   // 79: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 80: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	34,  // 81: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 82: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	36,  // 83: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 84: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	26,  // 85: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	27,  // 86: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 87: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	29,  // 88: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	30,  // 89: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 90: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	70,  // 91: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	79,  // 92: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	80,  // 93: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	81,  // 94: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	71,  // 95: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	38,  // 96: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	41,  // 97: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	43,  // 98: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	45,  // 99: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	47,  // 100: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	77,  // 101: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	77,  // 102: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	8,   // 103: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	10,  // 104: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	11,  // 105: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	13,  // 106: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	16,  // 107: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	59,  // 108: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	59,  // 109: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	19,  // 110: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	82,  // 111: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	62,  // 112: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	22,  // 113: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	62,  // 114: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	62,  // 115: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	25,  // 116: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	51,  // 117: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	51,  // 118: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	51,  // 119: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	3,   // 120: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	51,  // 121: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	35,  // 122: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	51,  // 123: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	51,  // 124: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	37,  // 125: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	66,  // 126: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	28,  // 127: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	66,  // 128: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	66,  // 129: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	66,  // 130: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	31,  // 131: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	83,  // 132: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	84,  // 133: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	85,  // 134: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	86,  // 135: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	87,  // 136: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	39,  // 137: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	42,  // 138: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	44,  // 139: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	46,  // 140: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	48,  // 141: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	101, // [101:142] is the sub-list for method output_type
-	60,  // [60:101] is the sub-list for method input_type
+	0,   // 69: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 70: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 71: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	20,  // 72: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	21,  // 73: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 74: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	24,  // 75: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 76: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	32,  // 77: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	33,  // 78: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,   // 79: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	79,  // 80: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	2,   // 81: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 82: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	34,  // 83: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 84: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 85: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 86: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	26,  // 87: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	27,  // 88: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 89: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	29,  // 90: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	30,  // 91: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 92: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	70,  // 93: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	80,  // 94: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	81,  // 95: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	82,  // 96: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	71,  // 97: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	38,  // 98: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	41,  // 99: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	43,  // 100: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	45,  // 101: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	47,  // 102: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	77,  // 103: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	77,  // 104: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	8,   // 105: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	10,  // 106: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	11,  // 107: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	13,  // 108: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	16,  // 109: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	59,  // 110: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	59,  // 111: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	59,  // 112: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	19,  // 113: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	83,  // 114: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	62,  // 115: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	22,  // 116: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	62,  // 117: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	62,  // 118: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	25,  // 119: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	51,  // 120: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	51,  // 121: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	51,  // 122: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	84,  // 123: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	3,   // 124: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	51,  // 125: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	35,  // 126: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	51,  // 127: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	51,  // 128: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	37,  // 129: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	66,  // 130: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	28,  // 131: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	66,  // 132: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	66,  // 133: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	66,  // 134: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	31,  // 135: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	85,  // 136: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	86,  // 137: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	87,  // 138: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	88,  // 139: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	89,  // 140: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	39,  // 141: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	42,  // 142: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	44,  // 143: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	46,  // 144: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	48,  // 145: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	103, // [103:146] is the sub-list for method output_type
+	60,  // [60:103] is the sub-list for method input_type
 	60,  // [60:60] is the sub-list for extension type_name
 	60,  // [60:60] is the sub-list for extension extendee
 	0,   // [0:60] is the sub-list for field type_name
@@ -3981,6 +3999,7 @@ func file_swarmnet_v1_control_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
+	file_swarmnet_v1_volumes_proto_init()
 	file_swarmnet_v1_control_proto_msgTypes[38].OneofWrappers = []any{
 		(*CheckChangesRequest_CreateNetwork)(nil),
 		(*CheckChangesRequest_UpdateNetwork)(nil),

@@ -28,6 +28,7 @@ const (
 	Control_ListNodes_FullMethodName             = "/swarmnet.v1.Control/ListNodes"
 	Control_GetNode_FullMethodName               = "/swarmnet.v1.Control/GetNode"
 	Control_UpdateNode_FullMethodName            = "/swarmnet.v1.Control/UpdateNode"
+	Control_ConfirmNode_FullMethodName           = "/swarmnet.v1.Control/ConfirmNode"
 	Control_RemoveNode_FullMethodName            = "/swarmnet.v1.Control/RemoveNode"
 	Control_DiffNode_FullMethodName              = "/swarmnet.v1.Control/DiffNode"
 	Control_CreateNetwork_FullMethodName         = "/swarmnet.v1.Control/CreateNetwork"
@@ -38,6 +39,7 @@ const (
 	Control_CreateService_FullMethodName         = "/swarmnet.v1.Control/CreateService"
 	Control_UpdateService_FullMethodName         = "/swarmnet.v1.Control/UpdateService"
 	Control_ReleaseSlot_FullMethodName           = "/swarmnet.v1.Control/ReleaseSlot"
+	Control_ListClusterVolumes_FullMethodName    = "/swarmnet.v1.Control/ListClusterVolumes"
 	Control_RebalanceServices_FullMethodName     = "/swarmnet.v1.Control/RebalanceServices"
 	Control_RollbackService_FullMethodName       = "/swarmnet.v1.Control/RollbackService"
 	Control_ListServices_FullMethodName          = "/swarmnet.v1.Control/ListServices"
@@ -120,6 +122,8 @@ type ControlClient interface {
 	GetNode(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Node, error)
 	// UpdateNode changes the spec of a node. A new role promotes or demotes the node.
 	UpdateNode(ctx context.Context, in *UpdateNodeRequest, opts ...grpc.CallOption) (*Node, error)
+	// ConfirmNode accepts a suspected clone as the node, so that its slots start on that machine's volumes.
+	ConfirmNode(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Node, error)
 	// RemoveNode removes a worker from the cluster. A manager must be demoted first.
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
 	// DiffNode compares the kernel state of a node with the desired state. The node must be connected to a manager.
@@ -142,6 +146,8 @@ type ControlClient interface {
 	UpdateService(ctx context.Context, in *UpdateServiceRequest, opts ...grpc.CallOption) (*Service, error)
 	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there.
 	ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest, opts ...grpc.CallOption) (*Service, error)
+	// ListClusterVolumes returns the volumes of all nodes.
+	ListClusterVolumes(ctx context.Context, in *ListClusterVolumesRequest, opts ...grpc.CallOption) (*ListClusterVolumesResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
 	RebalanceServices(ctx context.Context, in *RebalanceServicesRequest, opts ...grpc.CallOption) (*RebalanceServicesResponse, error)
 	// RollbackService returns to the last version of the tasks that worked, and keeps the replicas and the policy. If
@@ -297,6 +303,16 @@ func (c *controlClient) UpdateNode(ctx context.Context, in *UpdateNodeRequest, o
 	return out, nil
 }
 
+func (c *controlClient) ConfirmNode(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Node, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Node)
+	err := c.cc.Invoke(ctx, Control_ConfirmNode_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RemoveNodeResponse)
@@ -391,6 +407,16 @@ func (c *controlClient) ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest,
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Service)
 	err := c.cc.Invoke(ctx, Control_ReleaseSlot_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ListClusterVolumes(ctx context.Context, in *ListClusterVolumesRequest, opts ...grpc.CallOption) (*ListClusterVolumesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListClusterVolumesResponse)
+	err := c.cc.Invoke(ctx, Control_ListClusterVolumes_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -696,6 +722,8 @@ type ControlServer interface {
 	GetNode(context.Context, *ObjectRef) (*Node, error)
 	// UpdateNode changes the spec of a node. A new role promotes or demotes the node.
 	UpdateNode(context.Context, *UpdateNodeRequest) (*Node, error)
+	// ConfirmNode accepts a suspected clone as the node, so that its slots start on that machine's volumes.
+	ConfirmNode(context.Context, *ObjectRef) (*Node, error)
 	// RemoveNode removes a worker from the cluster. A manager must be demoted first.
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
 	// DiffNode compares the kernel state of a node with the desired state. The node must be connected to a manager.
@@ -718,6 +746,8 @@ type ControlServer interface {
 	UpdateService(context.Context, *UpdateServiceRequest) (*Service, error)
 	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there.
 	ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error)
+	// ListClusterVolumes returns the volumes of all nodes.
+	ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
 	RebalanceServices(context.Context, *RebalanceServicesRequest) (*RebalanceServicesResponse, error)
 	// RollbackService returns to the last version of the tasks that worked, and keeps the replicas and the policy. If
@@ -810,6 +840,9 @@ func (UnimplementedControlServer) GetNode(context.Context, *ObjectRef) (*Node, e
 func (UnimplementedControlServer) UpdateNode(context.Context, *UpdateNodeRequest) (*Node, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpdateNode not implemented")
 }
+func (UnimplementedControlServer) ConfirmNode(context.Context, *ObjectRef) (*Node, error) {
+	return nil, status.Error(codes.Unimplemented, "method ConfirmNode not implemented")
+}
 func (UnimplementedControlServer) RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveNode not implemented")
 }
@@ -839,6 +872,9 @@ func (UnimplementedControlServer) UpdateService(context.Context, *UpdateServiceR
 }
 func (UnimplementedControlServer) ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReleaseSlot not implemented")
+}
+func (UnimplementedControlServer) ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListClusterVolumes not implemented")
 }
 func (UnimplementedControlServer) RebalanceServices(context.Context, *RebalanceServicesRequest) (*RebalanceServicesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RebalanceServices not implemented")
@@ -1089,6 +1125,24 @@ func _Control_UpdateNode_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_ConfirmNode_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObjectRef)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ConfirmNode(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ConfirmNode_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ConfirmNode(ctx, req.(*ObjectRef))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_RemoveNode_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RemoveNodeRequest)
 	if err := dec(in); err != nil {
@@ -1265,6 +1319,24 @@ func _Control_ReleaseSlot_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).ReleaseSlot(ctx, req.(*ReleaseSlotRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ListClusterVolumes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListClusterVolumesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ListClusterVolumes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ListClusterVolumes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ListClusterVolumes(ctx, req.(*ListClusterVolumesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1684,6 +1756,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Control_UpdateNode_Handler,
 		},
 		{
+			MethodName: "ConfirmNode",
+			Handler:    _Control_ConfirmNode_Handler,
+		},
+		{
 			MethodName: "RemoveNode",
 			Handler:    _Control_RemoveNode_Handler,
 		},
@@ -1722,6 +1798,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReleaseSlot",
 			Handler:    _Control_ReleaseSlot_Handler,
+		},
+		{
+			MethodName: "ListClusterVolumes",
+			Handler:    _Control_ListClusterVolumes_Handler,
 		},
 		{
 			MethodName: "RebalanceServices",

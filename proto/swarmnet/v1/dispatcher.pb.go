@@ -25,6 +25,159 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type VolumeNeedsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of a service for each volume that is needed.
+	Services map[string]string `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// A warning for each of the named volumes whose current data is on another node.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeNeedsResponse) Reset() {
+	*x = VolumeNeedsResponse{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeNeedsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeNeedsResponse) ProtoMessage() {}
+
+func (x *VolumeNeedsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeNeedsResponse.ProtoReflect.Descriptor instead.
+func (*VolumeNeedsResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *VolumeNeedsResponse) GetServices() map[string]string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *VolumeNeedsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// VolumeReports has changed volumes. The first messages of a stream have all.
+type VolumeReports struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Reports []*VolumeReport        `protobuf:"bytes,1,rep,name=reports,proto3" json:"reports,omitempty"`
+	// This is the last of those first messages.
+	Complete      bool `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeReports) Reset() {
+	*x = VolumeReports{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeReports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeReports) ProtoMessage() {}
+
+func (x *VolumeReports) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeReports.ProtoReflect.Descriptor instead.
+func (*VolumeReports) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *VolumeReports) GetReports() []*VolumeReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+func (x *VolumeReports) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+type VolumeSizes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes by name. A volume that could not be measured in time is left out.
+	Sizes         map[string]uint64 `protobuf:"bytes,1,rep,name=sizes,proto3" json:"sizes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeSizes) Reset() {
+	*x = VolumeSizes{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeSizes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeSizes) ProtoMessage() {}
+
+func (x *VolumeSizes) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeSizes.ProtoReflect.Descriptor instead.
+func (*VolumeSizes) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VolumeSizes) GetSizes() map[string]uint64 {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
+}
+
 type ReportUseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Use           *AddressUse            `protobuf:"bytes,1,opt,name=use,proto3" json:"use,omitempty"`
@@ -34,7 +187,7 @@ type ReportUseRequest struct {
 
 func (x *ReportUseRequest) Reset() {
 	*x = ReportUseRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +199,7 @@ func (x *ReportUseRequest) String() string {
 func (*ReportUseRequest) ProtoMessage() {}
 
 func (x *ReportUseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +212,7 @@ func (x *ReportUseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUseRequest.ProtoReflect.Descriptor instead.
 func (*ReportUseRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{0}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReportUseRequest) GetUse() *AddressUse {
@@ -79,7 +232,7 @@ type ReportUseResponse struct {
 
 func (x *ReportUseResponse) Reset() {
 	*x = ReportUseResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -91,7 +244,7 @@ func (x *ReportUseResponse) String() string {
 func (*ReportUseResponse) ProtoMessage() {}
 
 func (x *ReportUseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -104,7 +257,7 @@ func (x *ReportUseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUseResponse.ProtoReflect.Descriptor instead.
 func (*ReportUseResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReportUseResponse) GetWanted() bool {
@@ -134,7 +287,7 @@ type AttachRequest struct {
 
 func (x *AttachRequest) Reset() {
 	*x = AttachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -146,7 +299,7 @@ func (x *AttachRequest) String() string {
 func (*AttachRequest) ProtoMessage() {}
 
 func (x *AttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -159,7 +312,7 @@ func (x *AttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachRequest.ProtoReflect.Descriptor instead.
 func (*AttachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AttachRequest) GetSandbox() string {
@@ -214,7 +367,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -226,7 +379,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -239,7 +392,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DrainRequest) GetSandbox() string {
@@ -259,7 +412,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +424,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +437,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DrainResponse) GetSilent() []string {
@@ -306,7 +459,7 @@ type AttachResponse struct {
 
 func (x *AttachResponse) Reset() {
 	*x = AttachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -318,7 +471,7 @@ func (x *AttachResponse) String() string {
 func (*AttachResponse) ProtoMessage() {}
 
 func (x *AttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -331,7 +484,7 @@ func (x *AttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachResponse.ProtoReflect.Descriptor instead.
 func (*AttachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AttachResponse) GetNetwork() *Network {
@@ -367,7 +520,7 @@ type DetachRequest struct {
 
 func (x *DetachRequest) Reset() {
 	*x = DetachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -379,7 +532,7 @@ func (x *DetachRequest) String() string {
 func (*DetachRequest) ProtoMessage() {}
 
 func (x *DetachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -392,7 +545,7 @@ func (x *DetachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachRequest.ProtoReflect.Descriptor instead.
 func (*DetachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DetachRequest) GetSandbox() string {
@@ -419,7 +572,7 @@ type DetachResponse struct {
 
 func (x *DetachResponse) Reset() {
 	*x = DetachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -431,7 +584,7 @@ func (x *DetachResponse) String() string {
 func (*DetachResponse) ProtoMessage() {}
 
 func (x *DetachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -444,7 +597,7 @@ func (x *DetachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachResponse.ProtoReflect.Descriptor instead.
 func (*DetachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DetachResponse) GetRevision() uint64 {
@@ -467,6 +620,7 @@ type AgentMessage struct {
 	//	*AgentMessage_DegradedPorts
 	//	*AgentMessage_Answer
 	//	*AgentMessage_Floating
+	//	*AgentMessage_Volumes
 	Message       isAgentMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -474,7 +628,7 @@ type AgentMessage struct {
 
 func (x *AgentMessage) Reset() {
 	*x = AgentMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -486,7 +640,7 @@ func (x *AgentMessage) String() string {
 func (*AgentMessage) ProtoMessage() {}
 
 func (x *AgentMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -499,7 +653,7 @@ func (x *AgentMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentMessage.ProtoReflect.Descriptor instead.
 func (*AgentMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AgentMessage) GetMessage() isAgentMessage_Message {
@@ -581,6 +735,15 @@ func (x *AgentMessage) GetFloating() *FloatingReports {
 	return nil
 }
 
+func (x *AgentMessage) GetVolumes() *VolumeReports {
+	if x != nil {
+		if x, ok := x.Message.(*AgentMessage_Volumes); ok {
+			return x.Volumes
+		}
+	}
+	return nil
+}
+
 type isAgentMessage_Message interface {
 	isAgentMessage_Message()
 }
@@ -623,6 +786,10 @@ type AgentMessage_Floating struct {
 	Floating *FloatingReports `protobuf:"bytes,8,opt,name=floating,proto3,oneof"`
 }
 
+type AgentMessage_Volumes struct {
+	Volumes *VolumeReports `protobuf:"bytes,9,opt,name=volumes,proto3,oneof"`
+}
+
 func (*AgentMessage_Hello) isAgentMessage_Message() {}
 
 func (*AgentMessage_Heartbeat) isAgentMessage_Message() {}
@@ -639,6 +806,8 @@ func (*AgentMessage_Answer) isAgentMessage_Message() {}
 
 func (*AgentMessage_Floating) isAgentMessage_Message() {}
 
+func (*AgentMessage_Volumes) isAgentMessage_Message() {}
+
 // FloatingReports has a report for each floating address that the node holds or fails to take.
 type FloatingReports struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -649,7 +818,7 @@ type FloatingReports struct {
 
 func (x *FloatingReports) Reset() {
 	*x = FloatingReports{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +830,7 @@ func (x *FloatingReports) String() string {
 func (*FloatingReports) ProtoMessage() {}
 
 func (x *FloatingReports) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +843,7 @@ func (x *FloatingReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReports.ProtoReflect.Descriptor instead.
 func (*FloatingReports) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FloatingReports) GetReports() []*FloatingReport {
@@ -701,7 +870,7 @@ type FloatingAnswer struct {
 
 func (x *FloatingAnswer) Reset() {
 	*x = FloatingAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +882,7 @@ func (x *FloatingAnswer) String() string {
 func (*FloatingAnswer) ProtoMessage() {}
 
 func (x *FloatingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +895,7 @@ func (x *FloatingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAnswer.ProtoReflect.Descriptor instead.
 func (*FloatingAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FloatingAnswer) GetInterface() string {
@@ -763,14 +932,18 @@ type Hello struct {
 	// Epoch that the agent got in an earlier session since its start. 0 requests a new one.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Cluster.epoch of the managers that assigned the epoch. Managers of another cluster epoch assign a new one.
-	ClusterEpoch  uint64 `protobuf:"varint,3,opt,name=cluster_epoch,json=clusterEpoch,proto3" json:"cluster_epoch,omitempty"`
+	ClusterEpoch uint64 `protobuf:"varint,3,opt,name=cluster_epoch,json=clusterEpoch,proto3" json:"cluster_epoch,omitempty"`
+	// The node has volumes, and reports them next.
+	HasVolumes bool `protobuf:"varint,4,opt,name=has_volumes,json=hasVolumes,proto3" json:"has_volumes,omitempty"`
+	// Node ids that this host had before it joined again.
+	Former        []string `protobuf:"bytes,5,rep,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +955,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +968,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Hello) GetDescription() *NodeDescription {
@@ -819,6 +992,20 @@ func (x *Hello) GetClusterEpoch() uint64 {
 	return 0
 }
 
+func (x *Hello) GetHasVolumes() bool {
+	if x != nil {
+		return x.HasVolumes
+	}
+	return false
+}
+
+func (x *Hello) GetFormer() []string {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
 type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -827,7 +1014,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +1026,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +1039,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
 }
 
 type TaskStatuses struct {
@@ -864,7 +1051,7 @@ type TaskStatuses struct {
 
 func (x *TaskStatuses) Reset() {
 	*x = TaskStatuses{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +1063,7 @@ func (x *TaskStatuses) String() string {
 func (*TaskStatuses) ProtoMessage() {}
 
 func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +1076,7 @@ func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatuses.ProtoReflect.Descriptor instead.
 func (*TaskStatuses) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TaskStatuses) GetUpdates() []*TaskStatusUpdate {
@@ -910,7 +1097,7 @@ type TaskStatusUpdate struct {
 
 func (x *TaskStatusUpdate) Reset() {
 	*x = TaskStatusUpdate{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +1109,7 @@ func (x *TaskStatusUpdate) String() string {
 func (*TaskStatusUpdate) ProtoMessage() {}
 
 func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1122,7 @@ func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatusUpdate.ProtoReflect.Descriptor instead.
 func (*TaskStatusUpdate) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TaskStatusUpdate) GetTask() string {
@@ -960,7 +1147,7 @@ type Resync struct {
 
 func (x *Resync) Reset() {
 	*x = Resync{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1159,7 @@ func (x *Resync) String() string {
 func (*Resync) ProtoMessage() {}
 
 func (x *Resync) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1172,7 @@ func (x *Resync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resync.ProtoReflect.Descriptor instead.
 func (*Resync) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 // DegradedPorts reports the parts of the desired state that the node cannot apply.
@@ -1001,7 +1188,7 @@ type DegradedPorts struct {
 
 func (x *DegradedPorts) Reset() {
 	*x = DegradedPorts{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1200,7 @@ func (x *DegradedPorts) String() string {
 func (*DegradedPorts) ProtoMessage() {}
 
 func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1213,7 @@ func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedPorts.ProtoReflect.Descriptor instead.
 func (*DegradedPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DegradedPorts) GetPorts() []*DegradedPort {
@@ -1053,7 +1240,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1252,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1265,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Applied) GetRevision() uint64 {
@@ -1105,7 +1292,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1304,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1317,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ManagerMessage) GetMessage() isManagerMessage_Message {
@@ -1241,6 +1428,7 @@ type Question struct {
 	//	*Question_Flows
 	//	*Question_Capture
 	//	*Question_Checkup
+	//	*Question_VolumeSizes
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1248,7 +1436,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1448,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1461,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Question) GetId() uint64 {
@@ -1380,6 +1568,15 @@ func (x *Question) GetCheckup() *CheckupQuestion {
 	return nil
 }
 
+func (x *Question) GetVolumeSizes() *VolumeNames {
+	if x != nil {
+		if x, ok := x.What.(*Question_VolumeSizes); ok {
+			return x.VolumeSizes
+		}
+	}
+	return nil
+}
+
 type isQuestion_What interface {
 	isQuestion_What()
 }
@@ -1434,6 +1631,11 @@ type Question_Checkup struct {
 	Checkup *CheckupQuestion `protobuf:"bytes,13,opt,name=checkup,proto3,oneof"`
 }
 
+type Question_VolumeSizes struct {
+	// Requests the sizes of volumes.
+	VolumeSizes *VolumeNames `protobuf:"bytes,14,opt,name=volume_sizes,json=volumeSizes,proto3,oneof"`
+}
+
 func (*Question_Diff) isQuestion_What() {}
 
 func (*Question_Logs) isQuestion_What() {}
@@ -1454,6 +1656,8 @@ func (*Question_Capture) isQuestion_What() {}
 
 func (*Question_Checkup) isQuestion_What() {}
 
+func (*Question_VolumeSizes) isQuestion_What() {}
+
 type DriftQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Delay the answer for some seconds while the node's last drift event is the one at the time newest.
@@ -1466,7 +1670,7 @@ type DriftQuestion struct {
 
 func (x *DriftQuestion) Reset() {
 	*x = DriftQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1682,7 @@ func (x *DriftQuestion) String() string {
 func (*DriftQuestion) ProtoMessage() {}
 
 func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1695,7 @@ func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftQuestion.ProtoReflect.Descriptor instead.
 func (*DriftQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DriftQuestion) GetWait() bool {
@@ -1520,7 +1724,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1736,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1749,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AskRequest) GetNode() string {
@@ -1582,7 +1786,7 @@ type LogsQuestion struct {
 
 func (x *LogsQuestion) Reset() {
 	*x = LogsQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1798,7 @@ func (x *LogsQuestion) String() string {
 func (*LogsQuestion) ProtoMessage() {}
 
 func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1811,7 @@ func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuestion.ProtoReflect.Descriptor instead.
 func (*LogsQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LogsQuestion) GetTask() string {
@@ -1662,7 +1866,7 @@ type LogsAnswer struct {
 
 func (x *LogsAnswer) Reset() {
 	*x = LogsAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1878,7 @@ func (x *LogsAnswer) String() string {
 func (*LogsAnswer) ProtoMessage() {}
 
 func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1891,7 @@ func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsAnswer.ProtoReflect.Descriptor instead.
 func (*LogsAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LogsAnswer) GetLines() []*LogChunk {
@@ -1735,6 +1939,7 @@ type Answer struct {
 	//	*Answer_Flows
 	//	*Answer_Capture
 	//	*Answer_Checkup
+	//	*Answer_VolumeSizes
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1742,7 +1947,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1959,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1972,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -1883,6 +2088,15 @@ func (x *Answer) GetCheckup() *Checkup {
 	return nil
 }
 
+func (x *Answer) GetVolumeSizes() *VolumeSizes {
+	if x != nil {
+		if x, ok := x.What.(*Answer_VolumeSizes); ok {
+			return x.VolumeSizes
+		}
+	}
+	return nil
+}
+
 type isAnswer_What interface {
 	isAnswer_What()
 }
@@ -1933,6 +2147,10 @@ type Answer_Checkup struct {
 	Checkup *Checkup `protobuf:"bytes,13,opt,name=checkup,proto3,oneof"`
 }
 
+type Answer_VolumeSizes struct {
+	VolumeSizes *VolumeSizes `protobuf:"bytes,14,opt,name=volume_sizes,json=volumeSizes,proto3,oneof"`
+}
+
 func (*Answer_Diff) isAnswer_What() {}
 
 func (*Answer_Error) isAnswer_What() {}
@@ -1955,6 +2173,8 @@ func (*Answer_Capture) isAnswer_What() {}
 
 func (*Answer_Checkup) isAnswer_What() {}
 
+func (*Answer_VolumeSizes) isAnswer_What() {}
+
 type ProbeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the node that sends the packets.
@@ -1973,7 +2193,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2205,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2218,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ProbeRequest) GetFrom() string {
@@ -2049,7 +2269,7 @@ type ProbeAnswer struct {
 
 func (x *ProbeAnswer) Reset() {
 	*x = ProbeAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2281,7 @@ func (x *ProbeAnswer) String() string {
 func (*ProbeAnswer) ProtoMessage() {}
 
 func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2294,7 @@ func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
 func (*ProbeAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ProbeAnswer) GetPorts() []*ProbedPort {
@@ -2114,7 +2334,7 @@ type ProbedAddress struct {
 
 func (x *ProbedAddress) Reset() {
 	*x = ProbedAddress{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2346,7 @@ func (x *ProbedAddress) String() string {
 func (*ProbedAddress) ProtoMessage() {}
 
 func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2359,7 @@ func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedAddress.ProtoReflect.Descriptor instead.
 func (*ProbedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ProbedAddress) GetIp() []byte {
@@ -2185,7 +2405,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2417,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2430,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -2255,7 +2475,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2267,7 +2487,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2280,7 +2500,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -2316,7 +2536,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2548,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2561,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -2368,7 +2588,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2600,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2613,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -2425,7 +2645,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2437,7 +2657,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2450,7 +2670,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -2540,7 +2760,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2772,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2785,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -2628,7 +2848,22 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/checkup.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"=\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/checkup.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xba\x01\n" +
+	"\x13VolumeNeedsResponse\x12J\n" +
+	"\bservices\x18\x01 \x03(\v2..swarmnet.v1.VolumeNeedsResponse.ServicesEntryR\bservices\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x1a;\n" +
+	"\rServicesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"`\n" +
+	"\rVolumeReports\x123\n" +
+	"\areports\x18\x01 \x03(\v2\x19.swarmnet.v1.VolumeReportR\areports\x12\x1a\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"\x82\x01\n" +
+	"\vVolumeSizes\x129\n" +
+	"\x05sizes\x18\x01 \x03(\v2#.swarmnet.v1.VolumeSizes.SizesEntryR\x05sizes\x1a8\n" +
+	"\n" +
+	"SizesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"=\n" +
 	"\x10ReportUseRequest\x12)\n" +
 	"\x03use\x18\x01 \x01(\v2\x17.swarmnet.v1.AddressUseR\x03use\"+\n" +
 	"\x11ReportUseResponse\x12\x16\n" +
@@ -2654,7 +2889,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\",\n" +
 	"\x0eDetachResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\xd0\x03\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\x88\x04\n" +
 	"\fAgentMessage\x12*\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.swarmnet.v1.HelloH\x00R\x05hello\x126\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x16.swarmnet.v1.HeartbeatH\x00R\theartbeat\x12@\n" +
@@ -2663,7 +2898,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\aapplied\x18\x05 \x01(\v2\x14.swarmnet.v1.AppliedH\x00R\aapplied\x12C\n" +
 	"\x0edegraded_ports\x18\x06 \x01(\v2\x1a.swarmnet.v1.DegradedPortsH\x00R\rdegradedPorts\x12-\n" +
 	"\x06answer\x18\a \x01(\v2\x13.swarmnet.v1.AnswerH\x00R\x06answer\x12:\n" +
-	"\bfloating\x18\b \x01(\v2\x1c.swarmnet.v1.FloatingReportsH\x00R\bfloatingB\t\n" +
+	"\bfloating\x18\b \x01(\v2\x1c.swarmnet.v1.FloatingReportsH\x00R\bfloating\x126\n" +
+	"\avolumes\x18\t \x01(\v2\x1a.swarmnet.v1.VolumeReportsH\x00R\avolumesB\t\n" +
 	"\amessage\"H\n" +
 	"\x0fFloatingReports\x125\n" +
 	"\areports\x18\x01 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"m\n" +
@@ -2671,11 +2907,14 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\tinterface\x18\x01 \x01(\tR\tinterface\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\fR\x04used\x12\x10\n" +
 	"\x03mac\x18\x03 \x01(\fR\x03mac\x12\x17\n" +
-	"\awhy_not\x18\x04 \x01(\tR\x06whyNot\"\x82\x01\n" +
+	"\awhy_not\x18\x04 \x01(\tR\x06whyNot\"\xbb\x01\n" +
 	"\x05Hello\x12>\n" +
 	"\vdescription\x18\x01 \x01(\v2\x1c.swarmnet.v1.NodeDescriptionR\vdescription\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12#\n" +
-	"\rcluster_epoch\x18\x03 \x01(\x04R\fclusterEpoch\"\v\n" +
+	"\rcluster_epoch\x18\x03 \x01(\x04R\fclusterEpoch\x12\x1f\n" +
+	"\vhas_volumes\x18\x04 \x01(\bR\n" +
+	"hasVolumes\x12\x16\n" +
+	"\x06former\x18\x05 \x03(\tR\x06former\"\v\n" +
 	"\tHeartbeat\"G\n" +
 	"\fTaskStatuses\x127\n" +
 	"\aupdates\x18\x01 \x03(\v2\x1d.swarmnet.v1.TaskStatusUpdateR\aupdates\"W\n" +
@@ -2694,7 +2933,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestionB\t\n" +
-	"\amessage\"\x87\x04\n" +
+	"\amessage\"\xc6\x04\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
@@ -2708,7 +2947,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	" \x01(\v2\x19.swarmnet.v1.FloatingSpecH\x00R\bfloating\x122\n" +
 	"\x05flows\x18\v \x01(\v2\x1a.swarmnet.v1.FlowsQuestionH\x00R\x05flows\x128\n" +
 	"\acapture\x18\f \x01(\v2\x1c.swarmnet.v1.CaptureQuestionH\x00R\acapture\x128\n" +
-	"\acheckup\x18\r \x01(\v2\x1c.swarmnet.v1.CheckupQuestionH\x00R\acheckupB\x06\n" +
+	"\acheckup\x18\r \x01(\v2\x1c.swarmnet.v1.CheckupQuestionH\x00R\acheckup\x12=\n" +
+	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeNamesH\x00R\vvolumeSizesB\x06\n" +
 	"\x04what\"W\n" +
 	"\rDriftQuestion\x12\x12\n" +
 	"\x04wait\x18\x01 \x01(\bR\x04wait\x122\n" +
@@ -2728,7 +2968,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xa2\x04\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xe1\x04\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
@@ -2743,7 +2983,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	" \x01(\v2\x1b.swarmnet.v1.FloatingAnswerH\x00R\bfloating\x120\n" +
 	"\x05flows\x18\v \x01(\v2\x18.swarmnet.v1.FlowsAnswerH\x00R\x05flows\x126\n" +
 	"\acapture\x18\f \x01(\v2\x1a.swarmnet.v1.CaptureAnswerH\x00R\acapture\x120\n" +
-	"\acheckup\x18\r \x01(\v2\x14.swarmnet.v1.CheckupH\x00R\acheckupB\x06\n" +
+	"\acheckup\x18\r \x01(\v2\x14.swarmnet.v1.CheckupH\x00R\acheckup\x12=\n" +
+	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeSizesH\x00R\vvolumeSizesB\x06\n" +
 	"\x04what\"\x9d\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
@@ -2793,14 +3034,15 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x10removed_services\x18\x05 \x03(\tR\x0fremovedServices\x12+\n" +
 	"\x11removed_endpoints\x18\x06 \x03(\tR\x10removedEndpoints\x12#\n" +
 	"\rremoved_tasks\x18\a \x03(\tR\fremovedTasks\x12'\n" +
-	"\x0fremoved_secrets\x18\b \x03(\tR\x0eremovedSecrets2\x8f\x04\n" +
+	"\x0fremoved_secrets\x18\b \x03(\tR\x0eremovedSecrets2\xe2\x04\n" +
 	"\n" +
 	"Dispatcher\x12M\n" +
 	"\aSession\x12\x19.swarmnet.v1.AgentMessage\x1a\x1b.swarmnet.v1.ManagerMessage\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12I\n" +
 	"\x06Attach\x12\x1a.swarmnet.v1.AttachRequest\x1a\x1b.swarmnet.v1.AttachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12F\n" +
 	"\x05Drain\x12\x19.swarmnet.v1.DrainRequest\x1a\x1a.swarmnet.v1.DrainResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12I\n" +
 	"\x06Detach\x12\x1a.swarmnet.v1.DetachRequest\x1a\x1b.swarmnet.v1.DetachResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12R\n" +
-	"\tReportUse\x12\x1d.swarmnet.v1.ReportUseRequest\x1a\x1e.swarmnet.v1.ReportUseResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12D\n" +
+	"\tReportUse\x12\x1d.swarmnet.v1.ReportUseRequest\x1a\x1e.swarmnet.v1.ReportUseResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12Q\n" +
+	"\vVolumeNeeds\x12\x18.swarmnet.v1.VolumeNames\x1a .swarmnet.v1.VolumeNeedsResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12D\n" +
 	"\x05Probe\x12\x19.swarmnet.v1.ProbeRequest\x1a\x18.swarmnet.v1.ProbeAnswer\"\x06\x8a\xb5\x18\x02\x02\x03\x12:\n" +
 	"\x03Ask\x12\x17.swarmnet.v1.AskRequest\x1a\x13.swarmnet.v1.Answer\"\x05\x8a\xb5\x18\x01\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
@@ -2816,150 +3058,165 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
-	(*ReportUseRequest)(nil),      // 0: swarmnet.v1.ReportUseRequest
-	(*ReportUseResponse)(nil),     // 1: swarmnet.v1.ReportUseResponse
-	(*AttachRequest)(nil),         // 2: swarmnet.v1.AttachRequest
-	(*DrainRequest)(nil),          // 3: swarmnet.v1.DrainRequest
-	(*DrainResponse)(nil),         // 4: swarmnet.v1.DrainResponse
-	(*AttachResponse)(nil),        // 5: swarmnet.v1.AttachResponse
-	(*DetachRequest)(nil),         // 6: swarmnet.v1.DetachRequest
-	(*DetachResponse)(nil),        // 7: swarmnet.v1.DetachResponse
-	(*AgentMessage)(nil),          // 8: swarmnet.v1.AgentMessage
-	(*FloatingReports)(nil),       // 9: swarmnet.v1.FloatingReports
-	(*FloatingAnswer)(nil),        // 10: swarmnet.v1.FloatingAnswer
-	(*Hello)(nil),                 // 11: swarmnet.v1.Hello
-	(*Heartbeat)(nil),             // 12: swarmnet.v1.Heartbeat
-	(*TaskStatuses)(nil),          // 13: swarmnet.v1.TaskStatuses
-	(*TaskStatusUpdate)(nil),      // 14: swarmnet.v1.TaskStatusUpdate
-	(*Resync)(nil),                // 15: swarmnet.v1.Resync
-	(*DegradedPorts)(nil),         // 16: swarmnet.v1.DegradedPorts
-	(*Applied)(nil),               // 17: swarmnet.v1.Applied
-	(*ManagerMessage)(nil),        // 18: swarmnet.v1.ManagerMessage
-	(*Question)(nil),              // 19: swarmnet.v1.Question
-	(*DriftQuestion)(nil),         // 20: swarmnet.v1.DriftQuestion
-	(*AskRequest)(nil),            // 21: swarmnet.v1.AskRequest
-	(*LogsQuestion)(nil),          // 22: swarmnet.v1.LogsQuestion
-	(*LogsAnswer)(nil),            // 23: swarmnet.v1.LogsAnswer
-	(*Answer)(nil),                // 24: swarmnet.v1.Answer
-	(*ProbeRequest)(nil),          // 25: swarmnet.v1.ProbeRequest
-	(*ProbeAnswer)(nil),           // 26: swarmnet.v1.ProbeAnswer
-	(*ProbedAddress)(nil),         // 27: swarmnet.v1.ProbedAddress
-	(*ProbedPort)(nil),            // 28: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 29: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 30: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 31: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 32: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 33: swarmnet.v1.AssignmentDelta
-	(*AddressUse)(nil),            // 34: swarmnet.v1.AddressUse
-	(*NetworkAttachment)(nil),     // 35: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 36: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 37: swarmnet.v1.Endpoint
-	(*FloatingReport)(nil),        // 38: swarmnet.v1.FloatingReport
-	(*NodeDescription)(nil),       // 39: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 40: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 41: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 42: swarmnet.v1.PartFailure
-	(*TraceRequest)(nil),          // 43: swarmnet.v1.TraceRequest
-	(*FloatingSpec)(nil),          // 44: swarmnet.v1.FloatingSpec
-	(*FlowsQuestion)(nil),         // 45: swarmnet.v1.FlowsQuestion
-	(*CaptureQuestion)(nil),       // 46: swarmnet.v1.CaptureQuestion
-	(*CheckupQuestion)(nil),       // 47: swarmnet.v1.CheckupQuestion
-	(*timestamppb.Timestamp)(nil), // 48: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 49: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 50: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 51: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 52: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 53: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 54: swarmnet.v1.CaptureAnswer
-	(*Checkup)(nil),               // 55: swarmnet.v1.Checkup
-	(*durationpb.Duration)(nil),   // 56: google.protobuf.Duration
-	(*ClusterView)(nil),           // 57: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 58: swarmnet.v1.Node
-	(*Service)(nil),               // 59: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 60: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 61: swarmnet.v1.Task
-	(*Secret)(nil),                // 62: swarmnet.v1.Secret
+	(*VolumeNeedsResponse)(nil),   // 0: swarmnet.v1.VolumeNeedsResponse
+	(*VolumeReports)(nil),         // 1: swarmnet.v1.VolumeReports
+	(*VolumeSizes)(nil),           // 2: swarmnet.v1.VolumeSizes
+	(*ReportUseRequest)(nil),      // 3: swarmnet.v1.ReportUseRequest
+	(*ReportUseResponse)(nil),     // 4: swarmnet.v1.ReportUseResponse
+	(*AttachRequest)(nil),         // 5: swarmnet.v1.AttachRequest
+	(*DrainRequest)(nil),          // 6: swarmnet.v1.DrainRequest
+	(*DrainResponse)(nil),         // 7: swarmnet.v1.DrainResponse
+	(*AttachResponse)(nil),        // 8: swarmnet.v1.AttachResponse
+	(*DetachRequest)(nil),         // 9: swarmnet.v1.DetachRequest
+	(*DetachResponse)(nil),        // 10: swarmnet.v1.DetachResponse
+	(*AgentMessage)(nil),          // 11: swarmnet.v1.AgentMessage
+	(*FloatingReports)(nil),       // 12: swarmnet.v1.FloatingReports
+	(*FloatingAnswer)(nil),        // 13: swarmnet.v1.FloatingAnswer
+	(*Hello)(nil),                 // 14: swarmnet.v1.Hello
+	(*Heartbeat)(nil),             // 15: swarmnet.v1.Heartbeat
+	(*TaskStatuses)(nil),          // 16: swarmnet.v1.TaskStatuses
+	(*TaskStatusUpdate)(nil),      // 17: swarmnet.v1.TaskStatusUpdate
+	(*Resync)(nil),                // 18: swarmnet.v1.Resync
+	(*DegradedPorts)(nil),         // 19: swarmnet.v1.DegradedPorts
+	(*Applied)(nil),               // 20: swarmnet.v1.Applied
+	(*ManagerMessage)(nil),        // 21: swarmnet.v1.ManagerMessage
+	(*Question)(nil),              // 22: swarmnet.v1.Question
+	(*DriftQuestion)(nil),         // 23: swarmnet.v1.DriftQuestion
+	(*AskRequest)(nil),            // 24: swarmnet.v1.AskRequest
+	(*LogsQuestion)(nil),          // 25: swarmnet.v1.LogsQuestion
+	(*LogsAnswer)(nil),            // 26: swarmnet.v1.LogsAnswer
+	(*Answer)(nil),                // 27: swarmnet.v1.Answer
+	(*ProbeRequest)(nil),          // 28: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 29: swarmnet.v1.ProbeAnswer
+	(*ProbedAddress)(nil),         // 30: swarmnet.v1.ProbedAddress
+	(*ProbedPort)(nil),            // 31: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 32: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 33: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 34: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 35: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 36: swarmnet.v1.AssignmentDelta
+	nil,                           // 37: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	nil,                           // 38: swarmnet.v1.VolumeSizes.SizesEntry
+	(*VolumeReport)(nil),          // 39: swarmnet.v1.VolumeReport
+	(*AddressUse)(nil),            // 40: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 41: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 42: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 43: swarmnet.v1.Endpoint
+	(*FloatingReport)(nil),        // 44: swarmnet.v1.FloatingReport
+	(*NodeDescription)(nil),       // 45: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 46: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 47: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 48: swarmnet.v1.PartFailure
+	(*TraceRequest)(nil),          // 49: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 50: swarmnet.v1.FloatingSpec
+	(*FlowsQuestion)(nil),         // 51: swarmnet.v1.FlowsQuestion
+	(*CaptureQuestion)(nil),       // 52: swarmnet.v1.CaptureQuestion
+	(*CheckupQuestion)(nil),       // 53: swarmnet.v1.CheckupQuestion
+	(*VolumeNames)(nil),           // 54: swarmnet.v1.VolumeNames
+	(*timestamppb.Timestamp)(nil), // 55: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 56: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 57: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 58: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 59: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 60: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 61: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 62: swarmnet.v1.Checkup
+	(*durationpb.Duration)(nil),   // 63: google.protobuf.Duration
+	(*ClusterView)(nil),           // 64: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 65: swarmnet.v1.Node
+	(*Service)(nil),               // 66: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 67: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 68: swarmnet.v1.Task
+	(*Secret)(nil),                // 69: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	34, // 0: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
-	35, // 1: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	36, // 2: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	37, // 3: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	11, // 4: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
-	12, // 5: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
-	13, // 6: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
-	15, // 7: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
-	17, // 8: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
-	16, // 9: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	24, // 10: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	9,  // 11: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
-	38, // 12: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
-	39, // 13: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
-	14, // 14: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	40, // 15: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	41, // 16: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	42, // 17: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	30, // 18: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	32, // 19: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	33, // 20: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	31, // 21: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
-	19, // 22: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	22, // 23: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	25, // 24: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	43, // 25: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	20, // 26: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	44, // 27: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
-	45, // 28: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
-	46, // 29: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
-	47, // 30: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
-	48, // 31: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	19, // 32: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	48, // 33: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	49, // 34: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	48, // 35: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	50, // 36: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	23, // 37: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	26, // 38: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	51, // 39: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	52, // 40: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	10, // 41: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	53, // 42: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	54, // 43: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	55, // 44: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	28, // 45: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	28, // 46: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	29, // 47: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	27, // 48: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	56, // 49: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	57, // 50: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	58, // 51: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	36, // 52: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	59, // 53: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	60, // 54: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	61, // 55: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	62, // 56: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	32, // 57: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	8,  // 58: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	2,  // 59: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	3,  // 60: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	6,  // 61: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	0,  // 62: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	25, // 63: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	21, // 64: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	18, // 65: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	5,  // 66: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	4,  // 67: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	7,  // 68: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	1,  // 69: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	26, // 70: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	24, // 71: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	65, // [65:72] is the sub-list for method output_type
-	58, // [58:65] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	37, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	39, // 1: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
+	38, // 2: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
+	40, // 3: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	41, // 4: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	42, // 5: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	43, // 6: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	14, // 7: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
+	15, // 8: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
+	16, // 9: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
+	18, // 10: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
+	20, // 11: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
+	19, // 12: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
+	27, // 13: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	12, // 14: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
+	1,  // 15: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
+	44, // 16: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
+	45, // 17: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	17, // 18: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
+	46, // 19: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	47, // 20: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	48, // 21: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	33, // 22: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	35, // 23: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	36, // 24: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	34, // 25: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	22, // 26: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
+	25, // 27: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	28, // 28: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	49, // 29: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	23, // 30: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	50, // 31: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	51, // 32: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
+	52, // 33: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
+	53, // 34: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
+	54, // 35: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
+	55, // 36: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	22, // 37: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	55, // 38: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	56, // 39: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	55, // 40: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	57, // 41: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	26, // 42: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	29, // 43: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	58, // 44: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	59, // 45: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	13, // 46: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	60, // 47: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	61, // 48: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	62, // 49: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	2,  // 50: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	31, // 51: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	31, // 52: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	32, // 53: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	30, // 54: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	63, // 55: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	64, // 56: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	65, // 57: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	42, // 58: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	66, // 59: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	67, // 60: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	68, // 61: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	69, // 62: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	35, // 63: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	11, // 64: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	5,  // 65: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	6,  // 66: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	9,  // 67: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	3,  // 68: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	54, // 69: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	28, // 70: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	24, // 71: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	21, // 72: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	8,  // 73: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	7,  // 74: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	10, // 75: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	4,  // 76: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 77: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	29, // 78: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	27, // 79: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	72, // [72:80] is the sub-list for method output_type
+	64, // [64:72] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -2976,7 +3233,8 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 	file_swarmnet_v1_local_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
-	file_swarmnet_v1_dispatcher_proto_msgTypes[8].OneofWrappers = []any{
+	file_swarmnet_v1_volumes_proto_init()
+	file_swarmnet_v1_dispatcher_proto_msgTypes[11].OneofWrappers = []any{
 		(*AgentMessage_Hello)(nil),
 		(*AgentMessage_Heartbeat)(nil),
 		(*AgentMessage_TaskStatuses)(nil),
@@ -2985,15 +3243,16 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*AgentMessage_DegradedPorts)(nil),
 		(*AgentMessage_Answer)(nil),
 		(*AgentMessage_Floating)(nil),
+		(*AgentMessage_Volumes)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[18].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[21].OneofWrappers = []any{
 		(*ManagerMessage_Welcome)(nil),
 		(*ManagerMessage_Complete)(nil),
 		(*ManagerMessage_Delta)(nil),
 		(*ManagerMessage_StatusesCommitted)(nil),
 		(*ManagerMessage_Question)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[19].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[22].OneofWrappers = []any{
 		(*Question_Diff)(nil),
 		(*Question_Logs)(nil),
 		(*Question_Probe)(nil),
@@ -3004,8 +3263,9 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Flows)(nil),
 		(*Question_Capture)(nil),
 		(*Question_Checkup)(nil),
+		(*Question_VolumeSizes)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[24].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[27].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
@@ -3017,6 +3277,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Answer_Flows)(nil),
 		(*Answer_Capture)(nil),
 		(*Answer_Checkup)(nil),
+		(*Answer_VolumeSizes)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3024,7 +3285,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,13 +21,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Dispatcher_Session_FullMethodName   = "/swarmnet.v1.Dispatcher/Session"
-	Dispatcher_Attach_FullMethodName    = "/swarmnet.v1.Dispatcher/Attach"
-	Dispatcher_Drain_FullMethodName     = "/swarmnet.v1.Dispatcher/Drain"
-	Dispatcher_Detach_FullMethodName    = "/swarmnet.v1.Dispatcher/Detach"
-	Dispatcher_ReportUse_FullMethodName = "/swarmnet.v1.Dispatcher/ReportUse"
-	Dispatcher_Probe_FullMethodName     = "/swarmnet.v1.Dispatcher/Probe"
-	Dispatcher_Ask_FullMethodName       = "/swarmnet.v1.Dispatcher/Ask"
+	Dispatcher_Session_FullMethodName     = "/swarmnet.v1.Dispatcher/Session"
+	Dispatcher_Attach_FullMethodName      = "/swarmnet.v1.Dispatcher/Attach"
+	Dispatcher_Drain_FullMethodName       = "/swarmnet.v1.Dispatcher/Drain"
+	Dispatcher_Detach_FullMethodName      = "/swarmnet.v1.Dispatcher/Detach"
+	Dispatcher_ReportUse_FullMethodName   = "/swarmnet.v1.Dispatcher/ReportUse"
+	Dispatcher_VolumeNeeds_FullMethodName = "/swarmnet.v1.Dispatcher/VolumeNeeds"
+	Dispatcher_Probe_FullMethodName       = "/swarmnet.v1.Dispatcher/Probe"
+	Dispatcher_Ask_FullMethodName         = "/swarmnet.v1.Dispatcher/Ask"
 )
 
 // DispatcherClient is the client API for Dispatcher service.
@@ -53,6 +54,8 @@ type DispatcherClient interface {
 	// ReportUse takes the addresses that the calling node knows, once after each recovery of the cluster. An agent
 	// calls it before each Session: first without a report, and again if the answer wants one.
 	ReportUse(ctx context.Context, in *ReportUseRequest, opts ...grpc.CallOption) (*ReportUseResponse, error)
+	// VolumeNeeds tells the calling node which of its volumes services need. Without names, it answers for all.
+	VolumeNeeds(ctx context.Context, in *VolumeNames, opts ...grpc.CallOption) (*VolumeNeedsResponse, error)
 	// Probe makes another node send packets to the ports of the calling node, for `swarmnet doctor`. It returns
 	// UNAVAILABLE if the called manager does not hold the session of that other node.
 	Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeAnswer, error)
@@ -121,6 +124,16 @@ func (c *dispatcherClient) ReportUse(ctx context.Context, in *ReportUseRequest, 
 	return out, nil
 }
 
+func (c *dispatcherClient) VolumeNeeds(ctx context.Context, in *VolumeNames, opts ...grpc.CallOption) (*VolumeNeedsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(VolumeNeedsResponse)
+	err := c.cc.Invoke(ctx, Dispatcher_VolumeNeeds_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *dispatcherClient) Probe(ctx context.Context, in *ProbeRequest, opts ...grpc.CallOption) (*ProbeAnswer, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ProbeAnswer)
@@ -164,6 +177,8 @@ type DispatcherServer interface {
 	// ReportUse takes the addresses that the calling node knows, once after each recovery of the cluster. An agent
 	// calls it before each Session: first without a report, and again if the answer wants one.
 	ReportUse(context.Context, *ReportUseRequest) (*ReportUseResponse, error)
+	// VolumeNeeds tells the calling node which of its volumes services need. Without names, it answers for all.
+	VolumeNeeds(context.Context, *VolumeNames) (*VolumeNeedsResponse, error)
 	// Probe makes another node send packets to the ports of the calling node, for `swarmnet doctor`. It returns
 	// UNAVAILABLE if the called manager does not hold the session of that other node.
 	Probe(context.Context, *ProbeRequest) (*ProbeAnswer, error)
@@ -193,6 +208,9 @@ func (UnimplementedDispatcherServer) Detach(context.Context, *DetachRequest) (*D
 }
 func (UnimplementedDispatcherServer) ReportUse(context.Context, *ReportUseRequest) (*ReportUseResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportUse not implemented")
+}
+func (UnimplementedDispatcherServer) VolumeNeeds(context.Context, *VolumeNames) (*VolumeNeedsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method VolumeNeeds not implemented")
 }
 func (UnimplementedDispatcherServer) Probe(context.Context, *ProbeRequest) (*ProbeAnswer, error) {
 	return nil, status.Error(codes.Unimplemented, "method Probe not implemented")
@@ -300,6 +318,24 @@ func _Dispatcher_ReportUse_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Dispatcher_VolumeNeeds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VolumeNames)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DispatcherServer).VolumeNeeds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Dispatcher_VolumeNeeds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DispatcherServer).VolumeNeeds(ctx, req.(*VolumeNames))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Dispatcher_Probe_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ProbeRequest)
 	if err := dec(in); err != nil {
@@ -358,6 +394,10 @@ var Dispatcher_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReportUse",
 			Handler:    _Dispatcher_ReportUse_Handler,
+		},
+		{
+			MethodName: "VolumeNeeds",
+			Handler:    _Dispatcher_VolumeNeeds_Handler,
 		},
 		{
 			MethodName: "Probe",

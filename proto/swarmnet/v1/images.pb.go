@@ -963,10 +963,14 @@ type Volume struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Directory on the node.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// Names of the sandboxes and tasks that mount it.
+	// Names of the sandboxes and tasks that mount it. If there are none: "service NAME" if a service needs it.
 	Users []string `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
 	// Its settings.
-	Options       *VolumeOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
+	Options *VolumeOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
+	// Its last writer.
+	Report *VolumeReport `protobuf:"bytes,5,opt,name=report,proto3" json:"report,omitempty"`
+	// Disk usage in bytes. Absent: not requested.
+	Size          *uint64 `protobuf:"varint,6,opt,name=size,proto3,oneof" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,16 +1033,80 @@ func (x *Volume) GetOptions() *VolumeOptions {
 	return nil
 }
 
-// ListVolumesRequest has no fields.
+func (x *Volume) GetReport() *VolumeReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *Volume) GetSize() uint64 {
+	if x != nil && x.Size != nil {
+		return *x.Size
+	}
+	return 0
+}
+
+// CheckVolumesResponse is the result of CheckVolumes.
+type CheckVolumesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A line for each volume whose current data is, or may be, on another node.
+	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckVolumesResponse) Reset() {
+	*x = CheckVolumesResponse{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckVolumesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckVolumesResponse) ProtoMessage() {}
+
+func (x *CheckVolumesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckVolumesResponse.ProtoReflect.Descriptor instead.
+func (*CheckVolumesResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *CheckVolumesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// ListVolumesRequest selects volumes.
 type ListVolumesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Filter: exact name.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Measure the sizes.
+	Sizes         bool `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1050,7 +1118,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1063,7 +1131,21 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ListVolumesRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ListVolumesRequest) GetSizes() bool {
+	if x != nil {
+		return x.Sizes
+	}
+	return false
 }
 
 // ListVolumesResponse has volumes.
@@ -1077,7 +1159,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +1171,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +1184,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -1121,7 +1203,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1215,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,14 +1228,14 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{20}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\"\x1f\n" +
+	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x1f\n" +
 	"\tImageKeys\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\tR\x04keys\"\xf2\x01\n" +
 	"\x05Image\x12\x1e\n" +
@@ -1216,16 +1298,23 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x13CreateVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\aoptions\x18\x02 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\"\x16\n" +
-	"\x14CreateVolumeResponse\"|\n" +
+	"\x14CreateVolumeResponse\"\xd1\x01\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x124\n" +
-	"\aoptions\x18\x04 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\"\x14\n" +
-	"\x12ListVolumesRequest\"D\n" +
+	"\aoptions\x18\x04 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\x121\n" +
+	"\x06report\x18\x05 \x01(\v2\x19.swarmnet.v1.VolumeReportR\x06report\x12\x17\n" +
+	"\x04size\x18\x06 \x01(\x04H\x00R\x04size\x88\x01\x01B\a\n" +
+	"\x05_size\"2\n" +
+	"\x14CheckVolumesResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\">\n" +
+	"\x12ListVolumesRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05sizes\x18\x02 \x01(\bR\x05sizes\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\xda\x06\n" +
+	"\x14RemoveVolumeResponse2\x89\b\n" +
 	"\x06Images\x12W\n" +
 	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
 	"\n" +
@@ -1239,7 +1328,9 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\vPruneImages\x12\x1f.swarmnet.v1.PruneImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
 	"\fCreateVolume\x12 .swarmnet.v1.CreateVolumeRequest\x1a!.swarmnet.v1.CreateVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12[\n" +
 	"\vListVolumes\x12\x1f.swarmnet.v1.ListVolumesRequest\x1a .swarmnet.v1.ListVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12P\n" +
-	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x042Q\n" +
+	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12U\n" +
+	"\x11ForceRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12V\n" +
+	"\fCheckVolumes\x12\x18.swarmnet.v1.VolumeNames\x1a!.swarmnet.v1.CheckVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x012Q\n" +
 	"\bImageUse\x12E\n" +
 	"\vNamedImages\x12\x16.swarmnet.v1.ImageKeys\x1a\x16.swarmnet.v1.ImageKeys\"\x06\x8a\xb5\x18\x02\x02\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
@@ -1255,7 +1346,7 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
@@ -1274,56 +1365,64 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*CreateVolumeRequest)(nil),   // 14: swarmnet.v1.CreateVolumeRequest
 	(*CreateVolumeResponse)(nil),  // 15: swarmnet.v1.CreateVolumeResponse
 	(*Volume)(nil),                // 16: swarmnet.v1.Volume
-	(*ListVolumesRequest)(nil),    // 17: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 18: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 19: swarmnet.v1.RemoveVolumeResponse
-	nil,                           // 20: swarmnet.v1.ImageConfig.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
-	(*RegistryLogin)(nil),         // 22: swarmnet.v1.RegistryLogin
-	(PullPolicy)(0),               // 23: swarmnet.v1.PullPolicy
-	(*VolumeOptions)(nil),         // 24: swarmnet.v1.VolumeOptions
-	(*ObjectRef)(nil),             // 25: swarmnet.v1.ObjectRef
+	(*CheckVolumesResponse)(nil),  // 17: swarmnet.v1.CheckVolumesResponse
+	(*ListVolumesRequest)(nil),    // 18: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 19: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 20: swarmnet.v1.RemoveVolumeResponse
+	nil,                           // 21: swarmnet.v1.ImageConfig.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
+	(*RegistryLogin)(nil),         // 23: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 24: swarmnet.v1.PullPolicy
+	(*VolumeOptions)(nil),         // 25: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 26: swarmnet.v1.VolumeReport
+	(*ObjectRef)(nil),             // 27: swarmnet.v1.ObjectRef
+	(*VolumeNames)(nil),           // 28: swarmnet.v1.VolumeNames
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	21, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	22, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
 	2,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
-	20, // 2: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
-	22, // 3: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	23, // 4: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	22, // 5: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	21, // 2: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
+	23, // 3: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	24, // 4: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	23, // 5: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
 	1,  // 6: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
 	1,  // 7: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	21, // 8: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	24, // 9: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	24, // 10: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	16, // 11: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	5,  // 12: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	3,  // 13: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	5,  // 14: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	8,  // 15: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	9,  // 16: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	11, // 17: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	13, // 18: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	14, // 19: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	17, // 20: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	25, // 21: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	0,  // 22: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	6,  // 23: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	4,  // 24: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	7,  // 25: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	10, // 26: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	10, // 27: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	12, // 28: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	10, // 29: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	15, // 30: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	18, // 31: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	19, // 32: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	0,  // 33: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	23, // [23:34] is the sub-list for method output_type
-	12, // [12:23] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	22, // 8: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	25, // 9: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	25, // 10: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	26, // 11: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	16, // 12: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	5,  // 13: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	3,  // 14: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	5,  // 15: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	8,  // 16: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	9,  // 17: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	11, // 18: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	13, // 19: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	14, // 20: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	18, // 21: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	27, // 22: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	27, // 23: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	28, // 24: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 25: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	6,  // 26: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	4,  // 27: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	7,  // 28: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	10, // 29: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	10, // 30: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	12, // 31: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	10, // 32: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	15, // 33: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	19, // 34: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	20, // 35: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	20, // 36: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	17, // 37: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 38: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	26, // [26:39] is the sub-list for method output_type
+	13, // [13:26] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1335,13 +1434,15 @@ func file_swarmnet_v1_images_proto_init() {
 	file_swarmnet_v1_control_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
+	file_swarmnet_v1_volumes_proto_init()
+	file_swarmnet_v1_images_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -19,16 +19,18 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Images_ResolveImage_FullMethodName = "/swarmnet.v1.Images/ResolveImage"
-	Images_CheckLogin_FullMethodName   = "/swarmnet.v1.Images/CheckLogin"
-	Images_PullImage_FullMethodName    = "/swarmnet.v1.Images/PullImage"
-	Images_LoadImages_FullMethodName   = "/swarmnet.v1.Images/LoadImages"
-	Images_ListImages_FullMethodName   = "/swarmnet.v1.Images/ListImages"
-	Images_RemoveImage_FullMethodName  = "/swarmnet.v1.Images/RemoveImage"
-	Images_PruneImages_FullMethodName  = "/swarmnet.v1.Images/PruneImages"
-	Images_CreateVolume_FullMethodName = "/swarmnet.v1.Images/CreateVolume"
-	Images_ListVolumes_FullMethodName  = "/swarmnet.v1.Images/ListVolumes"
-	Images_RemoveVolume_FullMethodName = "/swarmnet.v1.Images/RemoveVolume"
+	Images_ResolveImage_FullMethodName      = "/swarmnet.v1.Images/ResolveImage"
+	Images_CheckLogin_FullMethodName        = "/swarmnet.v1.Images/CheckLogin"
+	Images_PullImage_FullMethodName         = "/swarmnet.v1.Images/PullImage"
+	Images_LoadImages_FullMethodName        = "/swarmnet.v1.Images/LoadImages"
+	Images_ListImages_FullMethodName        = "/swarmnet.v1.Images/ListImages"
+	Images_RemoveImage_FullMethodName       = "/swarmnet.v1.Images/RemoveImage"
+	Images_PruneImages_FullMethodName       = "/swarmnet.v1.Images/PruneImages"
+	Images_CreateVolume_FullMethodName      = "/swarmnet.v1.Images/CreateVolume"
+	Images_ListVolumes_FullMethodName       = "/swarmnet.v1.Images/ListVolumes"
+	Images_RemoveVolume_FullMethodName      = "/swarmnet.v1.Images/RemoveVolume"
+	Images_ForceRemoveVolume_FullMethodName = "/swarmnet.v1.Images/ForceRemoveVolume"
+	Images_CheckVolumes_FullMethodName      = "/swarmnet.v1.Images/CheckVolumes"
 )
 
 // ImagesClient is the client API for Images service.
@@ -56,8 +58,12 @@ type ImagesClient interface {
 	CreateVolume(ctx context.Context, in *CreateVolumeRequest, opts ...grpc.CallOption) (*CreateVolumeResponse, error)
 	// ListVolumes returns the node's volumes, ordered by name.
 	ListVolumes(ctx context.Context, in *ListVolumesRequest, opts ...grpc.CallOption) (*ListVolumesResponse, error)
-	// RemoveVolume deletes a volume with its files. No sandbox may mount it.
+	// RemoveVolume deletes a volume with its files. No sandbox may mount it, and no service need it.
 	RemoveVolume(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveVolumeResponse, error)
+	// ForceRemoveVolume is RemoveVolume for a volume that a service may still need.
+	ForceRemoveVolume(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveVolumeResponse, error)
+	// CheckVolumes tells whether a sandbox on this node would see the current data of some volumes.
+	CheckVolumes(ctx context.Context, in *VolumeNames, opts ...grpc.CallOption) (*CheckVolumesResponse, error)
 }
 
 type imagesClient struct {
@@ -180,6 +186,26 @@ func (c *imagesClient) RemoveVolume(ctx context.Context, in *ObjectRef, opts ...
 	return out, nil
 }
 
+func (c *imagesClient) ForceRemoveVolume(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveVolumeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RemoveVolumeResponse)
+	err := c.cc.Invoke(ctx, Images_ForceRemoveVolume_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *imagesClient) CheckVolumes(ctx context.Context, in *VolumeNames, opts ...grpc.CallOption) (*CheckVolumesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckVolumesResponse)
+	err := c.cc.Invoke(ctx, Images_CheckVolumes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ImagesServer is the server API for Images service.
 // All implementations must embed UnimplementedImagesServer
 // for forward compatibility.
@@ -205,8 +231,12 @@ type ImagesServer interface {
 	CreateVolume(context.Context, *CreateVolumeRequest) (*CreateVolumeResponse, error)
 	// ListVolumes returns the node's volumes, ordered by name.
 	ListVolumes(context.Context, *ListVolumesRequest) (*ListVolumesResponse, error)
-	// RemoveVolume deletes a volume with its files. No sandbox may mount it.
+	// RemoveVolume deletes a volume with its files. No sandbox may mount it, and no service need it.
 	RemoveVolume(context.Context, *ObjectRef) (*RemoveVolumeResponse, error)
+	// ForceRemoveVolume is RemoveVolume for a volume that a service may still need.
+	ForceRemoveVolume(context.Context, *ObjectRef) (*RemoveVolumeResponse, error)
+	// CheckVolumes tells whether a sandbox on this node would see the current data of some volumes.
+	CheckVolumes(context.Context, *VolumeNames) (*CheckVolumesResponse, error)
 	mustEmbedUnimplementedImagesServer()
 }
 
@@ -246,6 +276,12 @@ func (UnimplementedImagesServer) ListVolumes(context.Context, *ListVolumesReques
 }
 func (UnimplementedImagesServer) RemoveVolume(context.Context, *ObjectRef) (*RemoveVolumeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveVolume not implemented")
+}
+func (UnimplementedImagesServer) ForceRemoveVolume(context.Context, *ObjectRef) (*RemoveVolumeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ForceRemoveVolume not implemented")
+}
+func (UnimplementedImagesServer) CheckVolumes(context.Context, *VolumeNames) (*CheckVolumesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckVolumes not implemented")
 }
 func (UnimplementedImagesServer) mustEmbedUnimplementedImagesServer() {}
 func (UnimplementedImagesServer) testEmbeddedByValue()                {}
@@ -430,6 +466,42 @@ func _Images_RemoveVolume_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Images_ForceRemoveVolume_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObjectRef)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).ForceRemoveVolume(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_ForceRemoveVolume_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).ForceRemoveVolume(ctx, req.(*ObjectRef))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Images_CheckVolumes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VolumeNames)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).CheckVolumes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_CheckVolumes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).CheckVolumes(ctx, req.(*VolumeNames))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Images_ServiceDesc is the grpc.ServiceDesc for Images service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -468,6 +540,14 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveVolume",
 			Handler:    _Images_RemoveVolume_Handler,
+		},
+		{
+			MethodName: "ForceRemoveVolume",
+			Handler:    _Images_ForceRemoveVolume_Handler,
+		},
+		{
+			MethodName: "CheckVolumes",
+			Handler:    _Images_CheckVolumes_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -1937,7 +1937,11 @@ type Node struct {
 	// Revision in which spec was last changed. 0: it is not known.
 	SpecUpdated uint64 `protobuf:"varint,15,opt,name=spec_updated,json=specUpdated,proto3" json:"spec_updated,omitempty"`
 	// CertificateAuthority.stage that the node has stored.
-	RootStage     uint32 `protobuf:"varint,20,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
+	RootStage uint32 `protobuf:"varint,20,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
+	// The managers wait for the list of the node's volumes.
+	VolumesPending bool `protobuf:"varint,21,opt,name=volumes_pending,json=volumesPending,proto3" json:"volumes_pending,omitempty"`
+	// Set while the node is suspected to be a clone: the machine that had its identity before.
+	Original      *Machine `protobuf:"bytes,22,opt,name=original,proto3" json:"original,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2082,6 +2086,20 @@ func (x *Node) GetRootStage() uint32 {
 		return x.RootStage
 	}
 	return 0
+}
+
+func (x *Node) GetVolumesPending() bool {
+	if x != nil {
+		return x.VolumesPending
+	}
+	return false
+}
+
+func (x *Node) GetOriginal() *Machine {
+	if x != nil {
+		return x.Original
+	}
+	return nil
 }
 
 // PartFailure is a part of the desired state that a node fails to apply. The node keeps trying.
@@ -3709,7 +3727,9 @@ type ServiceStatus struct {
 	// of its ports.
 	Problems []*ServiceProblem `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
 	// Number of tasks of a job that have ended with status 0. A job has converged when this is equal to desired.
-	Completed     uint32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
+	Completed uint32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
+	// Warnings about the service's volumes. Only the answer to a change has them.
+	Warnings      []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3798,6 +3818,13 @@ func (x *ServiceStatus) GetCompleted() uint32 {
 		return x.Completed
 	}
 	return 0
+}
+
+func (x *ServiceStatus) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // ServiceProblem is a reason why a service has not converged.
@@ -5835,7 +5862,9 @@ type Task struct {
 	// Labels of the service at the task's creation, if TaskSpec.templates is set.
 	ServiceLabels map[string]string `protobuf:"bytes,20,rep,name=service_labels,json=serviceLabels,proto3" json:"service_labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Restart attempts of deleted tasks with the same slot and spec_version. Each is counted in only one task.
-	Attempts      []*Attempts `protobuf:"bytes,21,rep,name=attempts,proto3" json:"attempts,omitempty"`
+	Attempts []*Attempts `protobuf:"bytes,21,rep,name=attempts,proto3" json:"attempts,omitempty"`
+	// VolumeReport.generation of the volumes that the managers have chosen for this task, by name.
+	Generations   map[string]uint64 `protobuf:"bytes,22,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6017,6 +6046,13 @@ func (x *Task) GetAttempts() []*Attempts {
 	return nil
 }
 
+func (x *Task) GetGenerations() map[string]uint64 {
+	if x != nil {
+		return x.Generations
+	}
+	return nil
+}
+
 // Attempts counts tasks that have ended by themselves.
 type Attempts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6088,7 +6124,13 @@ type Slot struct {
 	// The node may have data of the slot.
 	Used bool `protobuf:"varint,6,opt,name=used,proto3" json:"used,omitempty"`
 	// Addresses of the last task, until the next one takes them.
-	Addrs         []*SlotAddr `protobuf:"bytes,7,rep,name=addrs,proto3" json:"addrs,omitempty"`
+	Addrs []*SlotAddr `protobuf:"bytes,7,rep,name=addrs,proto3" json:"addrs,omitempty"`
+	// Volumes on the node that the slot's last task may change. A job has none.
+	Writes []string `protobuf:"bytes,8,rep,name=writes,proto3" json:"writes,omitempty"`
+	// The other volumes of that task on the node.
+	Reads []string `protobuf:"bytes,9,rep,name=reads,proto3" json:"reads,omitempty"`
+	// The next task may start without the data.
+	Released      bool `protobuf:"varint,10,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6170,6 +6212,27 @@ func (x *Slot) GetAddrs() []*SlotAddr {
 		return x.Addrs
 	}
 	return nil
+}
+
+func (x *Slot) GetWrites() []string {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+func (x *Slot) GetReads() []string {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
+func (x *Slot) GetReleased() bool {
+	if x != nil {
+		return x.Released
+	}
+	return false
 }
 
 // SlotAddr is an address that a slot holds.
@@ -8272,6 +8335,61 @@ func (x *Encryption) GetKeyGeneration() uint64 {
 	return 0
 }
 
+// Machine tells a host from its clones.
+type Machine struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Hostname.
+	Hostname string `protobuf:"bytes,1,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	// Address of the data path.
+	Addr          []byte `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Machine) Reset() {
+	*x = Machine{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Machine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Machine) ProtoMessage() {}
+
+func (x *Machine) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Machine.ProtoReflect.Descriptor instead.
+func (*Machine) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *Machine) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *Machine) GetAddr() []byte {
+	if x != nil {
+		return x.Addr
+	}
+	return nil
+}
+
 var File_swarmnet_v1_objects_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_objects_proto_rawDesc = "" +
@@ -8331,7 +8449,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
 	"\amanager\x18\x04 \x01(\tR\amanager\x12:\n" +
 	"\aawaited\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x90\xb5\x18\x04R\aawaited\x127\n" +
-	"\bstopping\x18\x06 \x01(\x0e2\x15.swarmnet.v1.StoppingB\x04\x90\xb5\x18\x04R\bstopping\"\xf8\x04\n" +
+	"\bstopping\x18\x06 \x01(\x0e2\x15.swarmnet.v1.StoppingB\x04\x90\xb5\x18\x04R\bstopping\"\xdf\x05\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12)\n" +
@@ -8351,7 +8469,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bfailures\x18\x0e \x03(\v2\x18.swarmnet.v1.PartFailureB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\bfailures\x12+\n" +
 	"\fspec_updated\x18\x0f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12#\n" +
 	"\n" +
-	"root_stage\x18\x14 \x01(\rB\x04\x90\xb5\x18\x03R\trootStage\"3\n" +
+	"root_stage\x18\x14 \x01(\rB\x04\x90\xb5\x18\x03R\trootStage\x12-\n" +
+	"\x0fvolumes_pending\x18\x15 \x01(\bB\x04\x90\xb5\x18\x05R\x0evolumesPending\x126\n" +
+	"\boriginal\x18\x16 \x01(\v2\x14.swarmnet.v1.MachineB\x04\x90\xb5\x18\x05R\boriginal\"3\n" +
 	"\vPartFailure\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\tR\x04part\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\"\x8a\x01\n" +
@@ -8503,7 +8623,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\rFinishedSlots\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
-	"\x06failed\x18\x03 \x01(\bR\x06failed\"\x90\x02\n" +
+	"\x06failed\x18\x03 \x01(\bR\x06failed\"\xb6\x02\n" +
 	"\rServiceStatus\x12\x1c\n" +
 	"\tconverged\x18\x01 \x01(\bR\tconverged\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\rR\arunning\x12\x18\n" +
@@ -8512,7 +8632,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05nodes\x18\x05 \x01(\rR\x05nodes\x12\x1c\n" +
 	"\tanswering\x18\x06 \x01(\rR\tanswering\x127\n" +
 	"\bproblems\x18\a \x03(\v2\x1b.swarmnet.v1.ServiceProblemR\bproblems\x12&\n" +
-	"\tcompleted\x18\b \x01(\rB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\tcompleted\"\xd9\x01\n" +
+	"\tcompleted\x18\b \x01(\rB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\tcompleted\x12$\n" +
+	"\bwarnings\x18\t \x03(\tB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\bwarnings\"\xd9\x01\n" +
 	"\x0eServiceProblem\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x12\n" +
@@ -8689,7 +8810,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03err\x18\x04 \x01(\tR\x03err\x12\x1b\n" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
-	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xb7\a\n" +
+	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\"\xc7\b\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -8714,13 +8835,17 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tconnected\x18\x12 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\tconnected\x12&\n" +
 	"\tdisplaced\x18\x13 \x01(\bB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tdisplaced\x12Q\n" +
 	"\x0eservice_labels\x18\x14 \x03(\v2$.swarmnet.v1.Task.ServiceLabelsEntryB\x04\x90\xb5\x18\x04R\rserviceLabels\x12;\n" +
-	"\battempts\x18\x15 \x03(\v2\x15.swarmnet.v1.AttemptsB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\battempts\x1a@\n" +
+	"\battempts\x18\x15 \x03(\v2\x15.swarmnet.v1.AttemptsB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\battempts\x12N\n" +
+	"\vgenerations\x18\x16 \x03(\v2\".swarmnet.v1.Task.GenerationsEntryB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\vgenerations\x1a@\n" +
 	"\x12ServiceLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10GenerationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"P\n" +
 	"\bAttempts\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12.\n" +
-	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xc4\x01\n" +
+	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xa0\x02\n" +
 	"\x04Slot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -8728,7 +8853,11 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06number\x18\x04 \x01(\rR\x06number\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x12\n" +
 	"\x04used\x18\x06 \x01(\bR\x04used\x12+\n" +
-	"\x05addrs\x18\a \x03(\v2\x15.swarmnet.v1.SlotAddrR\x05addrs\"M\n" +
+	"\x05addrs\x18\a \x03(\v2\x15.swarmnet.v1.SlotAddrR\x05addrs\x12\x1c\n" +
+	"\x06writes\x18\b \x03(\tB\x04\x90\xb5\x18\x05R\x06writes\x12\x1a\n" +
+	"\x05reads\x18\t \x03(\tB\x04\x90\xb5\x18\x05R\x05reads\x12 \n" +
+	"\breleased\x18\n" +
+	" \x01(\bB\x04\x90\xb5\x18\x05R\breleased\"M\n" +
 	"\bSlotAddr\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12'\n" +
 	"\x04addr\x18\x02 \x01(\v2\x13.swarmnet.v1.PrefixR\x04addr\"G\n" +
@@ -8913,7 +9042,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12<\n" +
 	"\fkey_lifetime\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\vkeyLifetime\x12%\n" +
-	"\x0ekey_generation\x18\x04 \x01(\x04R\rkeyGeneration*?\n" +
+	"\x0ekey_generation\x18\x04 \x01(\x04R\rkeyGeneration\"9\n" +
+	"\aMachine\x12\x1a\n" +
+	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x12\n" +
+	"\x04addr\x18\x02 \x01(\fR\x04addr*?\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vROLE_WORKER\x10\x01\x12\x10\n" +
@@ -9056,7 +9188,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -9153,31 +9285,33 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*NodeDiff)(nil),              // 92: swarmnet.v1.NodeDiff
 	(*Difference)(nil),            // 93: swarmnet.v1.Difference
 	(*Encryption)(nil),            // 94: swarmnet.v1.Encryption
-	nil,                           // 95: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 96: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 97: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 98: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 99: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 100: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 101: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 102: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 103: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 104: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 105: swarmnet.v1.FloatingSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 106: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 107: google.protobuf.Duration
+	(*Machine)(nil),               // 95: swarmnet.v1.Machine
+	nil,                           // 96: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 97: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 98: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 99: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 100: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 101: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 102: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 103: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 104: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 105: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 106: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 107: swarmnet.v1.FloatingSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 108: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 109: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	106, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	106, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	95,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	108, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	108, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	96,  // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	59,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
 	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	106, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	106, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	108, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	108, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -9187,170 +9321,172 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	23,  // 16: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
 	30,  // 17: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
 	29,  // 18: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	8,   // 19: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	23,  // 20: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	23,  // 21: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	96,  // 22: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	97,  // 23: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	98,  // 24: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	31,  // 25: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	23,  // 26: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	23,  // 27: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	99,  // 28: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	24,  // 29: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	32,  // 30: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	33,  // 31: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	24,  // 32: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	23,  // 33: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	49,  // 34: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	35,  // 35: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	14,  // 36: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	13,  // 37: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	8,   // 38: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	9,   // 39: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	107, // 40: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	10,  // 41: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	11,  // 42: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	107, // 43: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	100, // 44: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
-	4,   // 45: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	57,  // 46: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	38,  // 47: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	5,   // 48: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	37,  // 49: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	39,  // 50: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	39,  // 51: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	107, // 52: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
-	6,   // 53: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
-	7,   // 54: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
-	12,  // 55: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	106, // 56: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	106, // 57: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	24,  // 58: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	40,  // 59: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	40,  // 60: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	41,  // 61: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	37,  // 62: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	42,  // 63: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	45,  // 64: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	44,  // 65: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
-	46,  // 66: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	13,  // 67: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	15,  // 68: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	107, // 69: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	107, // 70: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	107, // 71: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	107, // 72: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	107, // 73: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	107, // 74: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	17,  // 75: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	53,  // 76: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	54,  // 77: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	55,  // 78: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	107, // 79: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	107, // 80: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	107, // 81: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	107, // 82: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 83: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	101, // 84: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	49,  // 85: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	50,  // 86: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	47,  // 87: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	51,  // 88: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	48,  // 89: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	107, // 90: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	61,  // 91: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	62,  // 92: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	102, // 93: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	63,  // 94: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	64,  // 95: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	52,  // 96: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	58,  // 97: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	56,  // 98: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	19,  // 99: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	107, // 100: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	60,  // 101: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	59,  // 102: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 103: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	66,  // 104: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	65,  // 105: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	103, // 106: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 107: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	106, // 108: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 109: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	24,  // 110: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	57,  // 111: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	38,  // 112: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	37,  // 113: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 114: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	67,  // 115: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	106, // 116: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	106, // 117: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	38,  // 118: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	104, // 119: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	69,  // 120: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	106, // 121: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 122: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	71,  // 123: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 124: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 125: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	72,  // 126: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	107, // 127: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	107, // 128: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	107, // 129: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	107, // 130: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	94,  // 131: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 132: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 133: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	106, // 134: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	106, // 135: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	78,  // 136: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 137: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	73,  // 138: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	74,  // 139: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	76,  // 140: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	106, // 141: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	75,  // 142: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	77,  // 143: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	80,  // 144: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	106, // 145: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	81,  // 146: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	76,  // 147: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	107, // 148: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	34,  // 149: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	94,  // 150: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 151: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	85,  // 152: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	105, // 153: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 154: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	84,  // 155: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	86,  // 156: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	87,  // 157: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	106, // 158: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	106, // 159: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	57,  // 160: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 161: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	38,  // 162: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	37,  // 163: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 164: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	88,  // 165: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	35,  // 166: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	37,  // 167: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 168: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	67,  // 169: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	106, // 170: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	106, // 171: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	90,  // 172: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	91,  // 173: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	37,  // 174: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	93,  // 175: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	29,  // 176: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	107, // 177: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	178, // [178:178] is the sub-list for method output_type
-	178, // [178:178] is the sub-list for method input_type
-	178, // [178:178] is the sub-list for extension type_name
-	178, // [178:178] is the sub-list for extension extendee
-	0,   // [0:178] is the sub-list for field type_name
+	95,  // 19: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	8,   // 20: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
+	23,  // 21: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	23,  // 22: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	97,  // 23: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	98,  // 24: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	99,  // 25: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	31,  // 26: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	23,  // 27: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	23,  // 28: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	100, // 29: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	24,  // 30: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	32,  // 31: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	33,  // 32: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	24,  // 33: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	23,  // 34: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	49,  // 35: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	35,  // 36: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	14,  // 37: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	13,  // 38: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	8,   // 39: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	9,   // 40: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	109, // 41: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	10,  // 42: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	11,  // 43: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	109, // 44: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	101, // 45: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	4,   // 46: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
+	57,  // 47: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	38,  // 48: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	5,   // 49: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
+	37,  // 50: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	39,  // 51: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	39,  // 52: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	109, // 53: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	6,   // 54: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
+	7,   // 55: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
+	12,  // 56: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	108, // 57: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	108, // 58: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	24,  // 59: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	40,  // 60: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	40,  // 61: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	41,  // 62: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	37,  // 63: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	42,  // 64: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	45,  // 65: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	44,  // 66: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
+	46,  // 67: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 68: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	15,  // 69: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	109, // 70: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	109, // 71: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	109, // 72: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	109, // 73: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	109, // 74: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	109, // 75: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	17,  // 76: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	53,  // 77: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	54,  // 78: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	55,  // 79: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	109, // 80: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	109, // 81: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	109, // 82: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	109, // 83: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 84: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	102, // 85: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	49,  // 86: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	50,  // 87: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	47,  // 88: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	51,  // 89: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	48,  // 90: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	109, // 91: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	61,  // 92: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	62,  // 93: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	103, // 94: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	63,  // 95: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	64,  // 96: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	52,  // 97: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	58,  // 98: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	56,  // 99: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	19,  // 100: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	109, // 101: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	60,  // 102: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	59,  // 103: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 104: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	66,  // 105: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	65,  // 106: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	104, // 107: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 108: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	108, // 109: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 110: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	24,  // 111: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	57,  // 112: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	38,  // 113: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	37,  // 114: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 115: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	67,  // 116: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	108, // 117: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	108, // 118: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	38,  // 119: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	105, // 120: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	69,  // 121: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	106, // 122: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	108, // 123: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 124: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	71,  // 125: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 126: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 127: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	72,  // 128: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	109, // 129: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	109, // 130: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	109, // 131: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	109, // 132: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	94,  // 133: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 134: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 135: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	108, // 136: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	108, // 137: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	78,  // 138: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 139: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	73,  // 140: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	74,  // 141: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	76,  // 142: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	108, // 143: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	75,  // 144: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	77,  // 145: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	80,  // 146: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	108, // 147: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	81,  // 148: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	76,  // 149: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	109, // 150: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	34,  // 151: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	94,  // 152: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 153: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	85,  // 154: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	107, // 155: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 156: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	84,  // 157: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	86,  // 158: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	87,  // 159: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	108, // 160: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	108, // 161: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	57,  // 162: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 163: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	38,  // 164: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	37,  // 165: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 166: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	88,  // 167: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	35,  // 168: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	37,  // 169: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 170: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	67,  // 171: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	108, // 172: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	108, // 173: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	90,  // 174: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	91,  // 175: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	37,  // 176: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	93,  // 177: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	29,  // 178: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	109, // 179: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	180, // [180:180] is the sub-list for method output_type
+	180, // [180:180] is the sub-list for method input_type
+	180, // [180:180] is the sub-list for extension type_name
+	180, // [180:180] is the sub-list for extension extendee
+	0,   // [0:180] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -9369,7 +9505,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   83,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,79 @@
+package controlapi
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// SizesFunc asks a node for the sizes of volumes.
+type SizesFunc func(ctx context.Context, n swarmnet.Node, names []string) map[string]uint64
+
+// sizesAsker is a Backend that can ask nodes for the sizes of volumes.
+type sizesAsker interface {
+	VolumeSizes() (sizes SizesFunc, done func())
+}
+
+// ListClusterVolumes returns the volumes of all nodes.
+func (s *Server) ListClusterVolumes(ctx context.Context,
+	req *pb.ListClusterVolumesRequest) (*pb.ListClusterVolumesResponse, error) {
+	p, err := s.page(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	all := p.v.Shared().Volumes()
+	if req.GetName() != "" {
+		all = slices.Values(p.v.Shared().Copies(req.GetName()))
+	}
+	f, out := homes.In(p.v), &pb.ListClusterVolumesResponse{}
+	needs, conditions := f.Needs(""), map[string]map[swarmnet.NodeID]homes.Condition{}
+	exists := func(c *swarmnet.VolumeCopy) bool { return !c.Missing }
+	fillPage(s, p, filter(all, exists), into(&out.Volumes, func(c *swarmnet.VolumeCopy) *pb.ClusterVolume {
+		if conditions[c.Name] == nil {
+			conditions[c.Name] = homes.Conditions(p.v, c.Name)
+		}
+		return &pb.ClusterVolume{
+			Copy: wire.VolumeCopyToProto(*c), NodeName: f.Name(c.Node), State: string(conditions[c.Name][c.Node]),
+			Services: slices.Sorted(slices.Values(needs[c.ID])),
+		}
+	}))
+	out.NextPageToken = p.next
+	if asker, ok := s.b.(sizesAsker); ok && req.GetSizes() {
+		ask, done := asker.VolumeSizes()
+		defer done()
+		addSizes(ctx, s.b.View(), ask, out.Volumes)
+	}
+	return out, nil
+}
+
+// addSizes asks the connected nodes for the sizes of their volumes, all at the same time.
+func addSizes(ctx context.Context, v *state.State, ask SizesFunc, volumes []*pb.ClusterVolume) {
+	byNode := map[string]map[string]*pb.ClusterVolume{}
+	for _, m := range volumes {
+		c := m.GetCopy()
+		if byNode[c.GetNode()] == nil {
+			byNode[c.GetNode()] = map[string]*pb.ClusterVolume{}
+		}
+		byNode[c.GetNode()][c.GetReport().GetName()] = m
+	}
+	var wg sync.WaitGroup
+	for id, byName := range byNode {
+		if n, _ := v.Node(swarmnet.NodeID(id)); n.Status.State == swarmnet.NodeReady {
+			wg.Go(func() {
+				for name, size := range ask(ctx, n, slices.Sorted(maps.Keys(byName))) {
+					if m := byName[name]; m != nil {
+						m.Size = &size
+					}
+				}
+			})
+		}
+	}
+	wg.Wait()
+}

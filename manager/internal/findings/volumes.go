@@ -1,0 +1,50 @@
+package findings
+
+import (
+	"fmt"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
+)
+
+// mostVolumes limits the findings about diverging copies.
+const mostVolumes = 20
+
+// volumes reports suspected clones, and volumes that have data on several nodes.
+func (in Input) volumes() (out []Finding) {
+	f, last := homes.In(in.View), ""
+	for c := range in.View.Shared().Volumes() {
+		if c.Name == last || len(out) == mostVolumes {
+			continue
+		}
+		last = c.Name
+		if found := f.Divergence(c.Name); found != "" {
+			out = append(out, in.cluster().note("volumes", found,
+				command("swarmnet", "volume", "ls", "--cluster", "--filter", "name="+c.Name)+
+					" shows which copy services use; "+command("swarmnet", "volume", "rm", c.Name)+
+					" on a node deletes its copy"))
+		}
+	}
+	for n := range in.View.Shared().Nodes() {
+		if n.Original != nil {
+			found := fmt.Sprintf("%s has the identity of %s: it may be a clone, so it gets no slot with data",
+				n.Description.Machine(), n.Original)
+			out = append(out, NodeObject(*n).note("clone", found, "start the original; or, if this machine "+
+				"replaces it, "+command("swarmnet", "node", "confirm", f.Name(n.ID))))
+		}
+	}
+	return out
+}
+
+// misplaced reports tasks that run on an empty or outdated volume, while another node has the current one.
+func (in Input) misplaced(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
+	var causes byCause
+	for _, t := range tasks {
+		if t.Wanted() && t.Status.State == swarmnet.TaskRunning && t.Spec.HasData() {
+			if found, cure := homes.In(in.View).Misplaced(t); found != "" {
+				causes.add(in.label(t), ServiceObject(s).wrong("volumes", found, cure))
+			}
+		}
+	}
+	return causes.all()
+}

@@ -1,0 +1,97 @@
+package homes
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// slotsOf returns the numbers of a service's slots, with those that are scaled down. A service without replicas still
+// has its first. Slots that would all get the same answer are represented by one.
+func (f Finder) slotsOf(s *swarmnet.Service) (numbers []uint32) {
+	count := max(s.Spec.Replicas, 1)
+	templated := slices.ContainsFunc(s.Spec.Task.LocalVolumes(), func(u swarmnet.VolumeUse) bool {
+		return strings.Contains(u.Name, "{{")
+	})
+	if s.Spec.Mode.IsJob() && !templated {
+		count = 1
+	}
+	for number := range count {
+		numbers = append(numbers, number+1)
+	}
+	for sl := range f.s.Slots(s.ID) {
+		if sl.Number > count && !s.Spec.Mode.IsJob() {
+			numbers = append(numbers, sl.Number)
+		}
+	}
+	return numbers
+}
+
+// Needs returns the names of the services that need each volume, by swarmnet.VolumeCopyID. A service needs a copy if
+// one of its tasks would or might start on it. If only is not empty, the result is complete only for that node.
+func (f Finder) Needs(only swarmnet.NodeID) map[string][]string {
+	out := map[string][]string{}
+	nodes := []swarmnet.NodeID{only}
+	if only == "" {
+		nodes = nil
+		for n := range f.s.Shared().Nodes() {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	for s := range f.s.Shared().Services() {
+		if s.Removing || s.Spec.Task.LocalVolumes() == nil {
+			continue
+		}
+		need := func(t swarmnet.Task, node swarmnet.NodeID) {
+			n, _ := f.s.Node(node)
+			for _, u := range s.Spec.VolumesOn(t, n) {
+				if id := swarmnet.VolumeCopyID(u.Name, node); !slices.Contains(out[id], s.Spec.Name) {
+					out[id] = append(out[id], s.Spec.Name)
+				}
+			}
+		}
+		if s.Spec.Mode.PerNode() {
+			matches := s.Spec.Task.Placement.Matcher()
+			for _, id := range nodes {
+				if n, _ := f.s.Node(id); matches(n) {
+					need(s.NextTask(0), id)
+				}
+			}
+			continue
+		}
+		for _, number := range f.slotsOf(s) {
+			t := s.NextTask(number)
+			h := f.Of(&t)
+			if h.Unheard != "" {
+				h.Choices = slices.Clip(nodes)
+			}
+			k := f.seeker(&t)
+			for _, u := range k.uses {
+				if u.Follows { // even if the task was released from it
+					h.Choices = append(h.Choices, nodesOf(latest(f.s.Shared(), u.Name))...)
+				}
+			}
+			for _, id := range append(h.Choices, h.Node, k.alternative(h.Node)) {
+				if id != "" && (only == "" || id == only) {
+					need(t, id)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// alternative returns a node with data of the task, if its home was removed or is excluded by its constraints. The
+// task's message advises to start there.
+func (k seeker) alternative(home swarmnet.NodeID) swarmnet.NodeID {
+	if home == "" || k.allowed(&swarmnet.VolumeCopy{Node: home}) {
+		return ""
+	}
+	for _, u := range k.uses {
+		if found := where(where(k.s.Shared().Copies(u.Name), withData), k.allowed); found != nil && u.Follows {
+			return byAge(found)[0].Node
+		}
+	}
+	return ""
+}

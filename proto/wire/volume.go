@@ -1,0 +1,54 @@
+package wire
+
+import (
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// VolumeReportToProto converts a report.
+func VolumeReportToProto(r swarmnet.VolumeReport) *pb.VolumeReport {
+	return &pb.VolumeReport{
+		Name: r.Name, Missing: r.Missing, HasData: r.HasData, Writing: r.Writing, Writer: text(r.Writer),
+		Opened: timeTo(r.Opened), Written: timeTo(r.Written), Generation: r.Generation,
+	}
+}
+
+func (d *decoder) volumeReport(m *pb.VolumeReport) swarmnet.VolumeReport {
+	return swarmnet.VolumeReport{
+		Name: m.GetName(), Missing: m.GetMissing(), HasData: m.GetHasData(), Writing: m.GetWriting(),
+		Writer: m.GetWriter(), Opened: d.time("volume.opened", m.GetOpened()),
+		Written: d.time("volume.written", m.GetWritten()), Generation: m.GetGeneration(),
+	}
+}
+
+// VolumeReportsToProto converts reports.
+func VolumeReportsToProto(all []swarmnet.VolumeReport) []*pb.VolumeReport {
+	return each(all, VolumeReportToProto)
+}
+
+// VolumeReportsFromProto converts reports.
+func VolumeReportsFromProto(all []*pb.VolumeReport) ([]swarmnet.VolumeReport, error) {
+	var d decoder
+	out := decodeEach(&d, all, (*decoder).volumeReport)
+	return out, d.err
+}
+
+// VolumeCopyToProto converts a copy.
+func VolumeCopyToProto(c swarmnet.VolumeCopy) *pb.VolumeCopy {
+	return &pb.VolumeCopy{
+		Id: c.ID, Meta: metaTo(c.Meta), Node: string(c.Node), Report: VolumeReportToProto(c.VolumeReport),
+		Outdated: c.Outdated,
+	}
+}
+
+// VolumeCopyFromProto converts a copy.
+func VolumeCopyFromProto(m *pb.VolumeCopy) (swarmnet.VolumeCopy, error) {
+	return decode((*decoder).volumeCopy, m)
+}
+
+func (d *decoder) volumeCopy(m *pb.VolumeCopy) swarmnet.VolumeCopy {
+	return swarmnet.VolumeCopy{
+		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Node: swarmnet.NodeID(m.GetNode()),
+		VolumeReport: d.volumeReport(m.GetReport()), Outdated: m.GetOutdated(),
+	}
+}

@@ -1,0 +1,111 @@
+package swarmnet
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// VolumeReport is a node's report about one of its volumes.
+type VolumeReport struct {
+	Name    string
+	Missing bool `json:",omitzero"` // its directory does not exist
+	HasData bool `json:",omitzero"`
+	Writing bool `json:",omitzero"` // a task or a sandbox may be writing to it
+	// Writer is the slot or sandbox that last changed the volume, and Opened its start. Both may be unknown.
+	Writer string    `json:",omitzero"`
+	Opened time.Time `json:",omitzero"`
+	// Written is the time of the last change to a file, or zero if that is unknown. It is not kept up to date while
+	// Writing is set, so that a busy volume causes no reports.
+	Written time.Time `json:",omitzero"`
+	// Generation orders the managers' choices among the copies of a volume. It is 0 if they have never chosen this one
+	// for a writer. The node stores it, so that managers that were restored from a backup learn of later choices.
+	Generation uint64 `json:",omitzero"`
+}
+
+// VolumeCopy is the managers' record of a volume on one node. Volumes of the same name on several nodes are called
+// copies, although nothing keeps them equal.
+type VolumeCopy struct {
+	ID   string // see VolumeCopyID
+	Meta Meta
+	Node NodeID
+	VolumeReport
+	// Outdated is set if a service has moved on to another copy. Only a release to this node makes it current again.
+	Outdated bool
+}
+
+// VolumeCopyID returns the id of a volume on a node.
+func VolumeCopyID(name string, node NodeID) string { return name + "@" + string(node) }
+
+// MayHaveData also counts a service's first writes, which the node may not have reported.
+func (r VolumeReport) MayHaveData() bool { return r.HasData || r.Writing && r.Generation != 0 }
+
+// writeMargin stands in for the run time of an unknown writer.
+const writeMargin = time.Minute
+
+// Supersedes reports whether the copy was clearly written after another. If their writers ran at the same time, neither
+// was, unless the managers have chosen only the one that was written last.
+func (r VolumeReport) Supersedes(o VolumeReport) bool {
+	switch {
+	case o.Writing:
+		return false
+	case r.Generation != 0 && o.Generation == 0:
+		return r.Writing || !r.Written.Before(o.Written)
+	case o.Written.IsZero():
+		return false
+	case r.Opened.IsZero():
+		return o.Generation == 0 && r.Written.After(o.Written.Add(writeMargin))
+	}
+	return r.Opened.After(o.Written)
+}
+
+// VolumeUse is a task's use of a volume on its node's disk.
+type VolumeUse struct {
+	Name   string
+	Writes bool
+	// Follows is set if the task goes to the node with the volume's data. Otherwise each node has its own volume.
+	Follows bool
+}
+
+// LocalVolumes returns the named volumes that are stored on the task's node, once for each mount.
+func (t TaskSpec) LocalVolumes() (uses []VolumeUse) {
+	for _, m := range t.Mounts {
+		if m.ofNode() {
+			uses = append(uses, VolumeUse{Name: m.Source, Writes: !m.ReadOnly})
+		}
+	}
+	return uses
+}
+
+// SpreadsVolumes reports whether the service keeps a volume on each of its nodes, unless the name depends on the slot.
+func (s *ServiceSpec) SpreadsVolumes() bool {
+	return s.Mode.PerNode() || s.Replicas > 1 && !s.Mode.IsJob()
+}
+
+// VolumesOn returns the LocalVolumes that a task of the service would have on a node. The names of those that it
+// follows are the same for every node.
+func (s *ServiceSpec) VolumesOn(t Task, n Node) []VolumeUse {
+	uses := t.Spec.LocalVolumes()
+	elsewhere, nextSlot := uses, uses
+	if slices.ContainsFunc(uses, func(u VolumeUse) bool { return strings.Contains(u.Name, "{{") }) {
+		expand := func(t Task, n Node) []VolumeUse {
+			t.Node = n.ID
+			return TaskSpec{Mounts: t.mountsOn(n, new(templateWork))}.LocalVolumes()
+		}
+		other, next := t, t
+		other.ID += "-"
+		next.Slot++
+		uses, nextSlot = expand(t, n), expand(next, n)
+		d := NodeDescription{Hostname: "x" + n.Description.Hostname, OS: "x", Arch: "x"}
+		elsewhere = expand(other, Node{ID: n.ID + "-", Description: d})
+	}
+	for i, u := range uses {
+		uses[i].Follows = t.Slot != 0 && u == elsewhere[i] && (!s.SpreadsVolumes() || u != nextSlot[i])
+	}
+	return uses
+}
+
+// NextTask returns the settings of the task that a slot would get now. The slot of a global service is 0.
+func (s *Service) NextTask(slot uint32) Task {
+	return Task{Service: s.ID, ServiceName: s.Spec.Name, ServiceLabels: s.Spec.Labels, Slot: slot, Spec: s.Spec.Task}
+}
