@@ -38,6 +38,7 @@ type Agent struct {
 	fabric  *reconcile.Loop[overlay.Desired]
 	mesh    *reconcile.Loop[ingress.Mesh]
 	ports   portReport
+	volumes *Volumes
 	floater *floater // nil outside a cluster
 	// firewall runs slow tools such as firewall-cmd. It has its own loop, so that networks do not wait for it.
 	firewall *reconcile.Loop[struct{}]
@@ -145,12 +146,13 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of, Count: p.count,
 		Shutdown: func() (bool, bool) { return a.closing.Load(), a.draining.Load() },
 	})
+	a.volumes = newVolumes(a)
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: cfg.OnRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup, Capture: a.Capture,
 		Flows: p.flows.Answer,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
-		Floating: answerFloating, Journal: cfg.journalFile(),
+		Floating: answerFloating, Journal: cfg.journalFile(), VolumeSizes: a.volumes.sizes, Former: a.volumes.former,
 	})
 	a.floater = a.newFloater()
 	a.planned = a.session.Read().Set // the last one of the previous daemon
@@ -179,6 +181,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 // host: workloads and the data path go on, and DNS queries wait for the next agent.
 func (a *Agent) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
+	a.volumes.start(ctx, g)
 	if a.inCluster() {
 		g.Go(func() error { return a.session.Run(ctx) })
 		g.Go(func() error { return a.keepLeases(ctx) })

@@ -14,11 +14,14 @@ import (
 // node's own balancers still lead to such a task, and it may be answering requests. Its network must stay until it has
 // stopped.
 func (a *Agent) withGivenUp(set swarmnet.AssignmentSet) swarmnet.AssignmentSet {
-	a.planned = keepGivenUp(a.planned, set, func(id swarmnet.TaskID) bool {
-		phase := a.parts.executor.Status(id).Phase
-		return phase == executor.Starting || phase == executor.Running
-	})
+	a.planned = keepGivenUp(a.planned, set, a.runs)
 	return a.planned
+}
+
+// runs reports whether a task's workload has started and not ended.
+func (a *Agent) runs(id swarmnet.TaskID) bool {
+	phase := a.parts.executor.Status(id).Phase
+	return phase == executor.Starting || phase == executor.Running
 }
 
 // keepGivenUp returns set with the endpoints that the tasks had in last.

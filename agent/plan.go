@@ -114,6 +114,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	a.parts.flows.Follow(reading)
 	a.departures.Step(reading, time.Now())
 	a.hangUp(ctx, tasks, reading)
+	a.volumes.follow(ctx, tasks, set, r.Live)
 	a.assign(ctx, tasks, set, want, look)
 	if changed && r.Live {
 		a.prune(ctx, tasks, present, want)

@@ -58,6 +58,10 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		c, cerr := s.cfg.Capture(ctx, q.GetCapture())
 		a.What, err = &pb.Answer_Capture{Capture: c}, cerr
 	}
+	if q.GetVolumeSizes() != nil && s.cfg.VolumeSizes != nil {
+		sizes := &pb.VolumeSizes{Sizes: s.cfg.VolumeSizes(ctx, q.GetVolumeSizes().GetNames())}
+		a.What, err = &pb.Answer_VolumeSizes{VolumeSizes: sizes}, nil
+	}
 	if err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}

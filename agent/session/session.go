@@ -17,6 +17,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/inventory"
 	"github.com/swarmnet/swarmnet/internal/sealed"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -55,6 +56,10 @@ type Config struct {
 	TunnelPortHolder func(port uint16) string
 	// Floating answers the question of that name. It may be nil.
 	Floating func(context.Context, swarmnet.FloatingSpec) (*pb.FloatingAnswer, error)
+	// VolumeSizes answers the question of that name. It may be nil.
+	VolumeSizes func(ctx context.Context, names []string) map[string]uint64
+	// Former are the ids that this host has had in the cluster before.
+	Former []swarmnet.NodeID
 	// Node is this node. Removed is called each time that the managers report that they have removed it. It is also
 	// called if another machine uses its identity; by is then the address of that machine. It must not block.
 	Node    swarmnet.NodeID
@@ -77,6 +82,7 @@ type Session struct {
 	epoch   uint64
 	manager string // address of the manager at the other end of the stream
 	outbox  Outbox
+	volumes inventory.Outbox
 	applied uint64 // last revision that has been applied
 	resync  bool   // request a complete set
 	ports   []swarmnet.DegradedPort

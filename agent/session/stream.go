@@ -53,6 +53,7 @@ func (s *Session) stream(ctx context.Context, addr string, save chan<- struct{})
 	}
 	now := s.Read()
 	hello := &pb.Hello{Description: wire.NodeDescriptionToProto(s.cfg.Describe()), Epoch: now.Epoch, ClusterEpoch: now.Set.Cluster.Epoch}
+	s.announceVolumes(hello)
 	if err := st.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: hello}}); err != nil {
 		_, err = st.Recv() // Send only returns EOF; Recv has the status
 		return false, because(ctx, err)
@@ -97,6 +98,7 @@ func (s *Session) begin(addr string, epoch uint64) {
 	s.mu.Lock()
 	s.manager, s.epoch = addr, epoch
 	s.outbox.NewStream()
+	s.volumes.NewStream()
 	s.resync, s.untold, s.answers = false, s.ailing, nil
 	s.floatingUntold = s.floating != nil
 	s.mu.Unlock()
@@ -161,6 +163,10 @@ func (s *Session) due(acknowledged *uint64) []*pb.AgentMessage {
 		m := &pb.FloatingReports{Reports: wire.FloatingReportsToProto(*s.floating)}
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Floating{Floating: m}})
 	}
+	s.volumes.Send(func(reports []swarmnet.VolumeReport, complete bool) {
+		m := &pb.VolumeReports{Reports: wire.VolumeReportsToProto(reports), Complete: complete}
+		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Volumes{Volumes: m}})
+	})
 	if updates := s.outbox.Next(); updates != nil {
 		m := &pb.TaskStatuses{}
 		for _, u := range updates {

@@ -1,0 +1,116 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/inventory"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// sizesTimeout is the time in which a node measures volumes for a manager, which waits a little longer.
+const sizesTimeout = 8 * time.Second
+
+// Volumes connects the inventory of the node's volumes with its tasks and with the managers.
+type Volumes struct {
+	a         *Agent
+	inventory *inventory.Inventory // nil without Workloads.Containers
+	former    []swarmnet.NodeID
+	asked     uint32 // used only by plan: the feature level at which the managers were asked for their needs
+}
+
+// Volumes returns the agent's part for volumes. Its methods need Workloads.Containers in the Config.
+func (a *Agent) Volumes() *Volumes { return a.volumes }
+
+func newVolumes(a *Agent) *Volumes {
+	v, cfg := &Volumes{a: a}, a.cfg
+	if cfg.Workloads.Containers == nil {
+		return v
+	}
+	v.inventory = inventory.Open(cfg.Workloads.Containers, cfg.Logger)
+	if a.inCluster() {
+		machine := swarmnet.Machine{Hostname: cfg.Hostname, Addr: cfg.VTEP}
+		v.former = v.inventory.Join(cfg.ClusterID, inventory.Identity{Node: cfg.NodeID, Machine: machine})
+	}
+	return v
+}
+
+// start takes the first inventory, which the session's first message needs.
+func (v *Volumes) start(ctx context.Context, g *errgroup.Group) {
+	if v.inventory == nil {
+		return
+	}
+	own, _ := v.a.own()
+	tasks := map[swarmnet.TaskID]swarmnet.Task{}
+	maps.Copy(tasks, v.a.planned.Tasks)
+	maps.Copy(tasks, own.Tasks)
+	v.inventory.Follow(tasks, v.a.runs)
+	v.inventory.Start(ctx, v.a.session.Volumes)
+	g.Go(func() error { v.inventory.Run(ctx); return nil })
+}
+
+// follow takes the tasks of a plan. Once, it also learns the needs of slots that have no task here, for the time when
+// no manager answers.
+func (v *Volumes) follow(ctx context.Context, wg *sync.WaitGroup, set swarmnet.AssignmentSet, live bool) {
+	if v.inventory == nil {
+		return
+	}
+	v.inventory.Follow(set.Tasks, v.a.runs)
+	if live && set.Cluster.FeatureLevel > v.asked {
+		v.asked = set.Cluster.FeatureLevel
+		wg.Go(func() {
+			if names, _ := v.a.cfg.Workloads.Containers.VolumeNames(); names != nil {
+				v.Needs(ctx)
+			}
+		})
+	}
+}
+
+// Needs asks the managers which of some volumes, or of all, services need. known is false if none answers.
+func (v *Volumes) Needs(ctx context.Context, names ...string) (needs *pb.VolumeNeedsResponse, known bool) {
+	if !v.a.inCluster() {
+		return nil, true
+	}
+	needs, err := v.a.session.VolumeNeeds(ctx, names)
+	for name, service := range needs.GetServices() {
+		v.inventory.Change(name, func(u *inventory.Use) { u.Service = service })
+	}
+	return needs, err == nil || status.Code(err) == codes.Unimplemented // older managers protect no volume
+}
+
+// Report returns the node's record of a volume, and the last service that is known to have needed it.
+func (v *Volumes) Report(name string) (r swarmnet.VolumeReport, service string) {
+	e := v.inventory.Entry(name)
+	return e.VolumeReport, e.Service
+}
+
+// Changed reports a volume to the managers at once, after it was created or deleted.
+func (v *Volumes) Changed(name string, deleted bool) {
+	v.inventory.Change(name, func(u *inventory.Use) {
+		if deleted {
+			u.Deleted, u.Service, u.Generation = true, "", 0
+		}
+	})
+}
+
+func (v *Volumes) sizes(ctx context.Context, names []string) map[string]uint64 {
+	if v.inventory == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, sizesTimeout)
+	defer cancel()
+	out := map[string]uint64{}
+	for _, name := range names {
+		if size, err := inventory.Size(ctx, v.a.cfg.Workloads.Containers, name); err == nil {
+			out[name] = size
+		}
+	}
+	return out
+}

@@ -1,0 +1,153 @@
+package inventory
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/pulse"
+)
+
+// File is the name of the ledger in the directory of the volumes. It exists only while there are volumes.
+const File = ".inventory.json"
+
+const (
+	// checkEvery is the interval at which the inventory looks for changes that bypass the daemon.
+	checkEvery = 4 * time.Second
+	// scanTime limits the time in which one step reads directories.
+	scanTime = 2 * time.Second
+)
+
+// Inventory steps the ledger of a node's Store, and saves it.
+type Inventory struct {
+	store Store
+	log   *slog.Logger
+	wake  chan struct{}
+
+	stepping sync.Mutex
+	ledger   Ledger
+	unsaved  bool
+	send     func([]swarmnet.VolumeReport) // nil before Start
+
+	mu   sync.Mutex // never held while the disk is read
+	uses Uses
+}
+
+// Open reads the ledger of a store. Without one, the last writers are unknown.
+func Open(store Store, log *slog.Logger) *Inventory {
+	v := &Inventory{store: store, log: log, wake: make(chan struct{}, 1)}
+	text, err := os.ReadFile(store.VolumePath(File))
+	if err == nil {
+		err = json.Unmarshal(text, &v.ledger)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("cannot read the inventory of the volumes: their last writers are unknown", "err", err)
+		v.ledger = Ledger{}
+	}
+	return v
+}
+
+// Join is Ledger.Join. It must precede Start.
+func (v *Inventory) Join(cluster swarmnet.ClusterID, self Identity) []swarmnet.NodeID {
+	v.unsaved = true
+	return v.ledger.Join(cluster, self)
+}
+
+// Start passes the reports of all volumes to send, which gets all changes from then on.
+func (v *Inventory) Start(ctx context.Context, send func([]swarmnet.VolumeReport)) {
+	v.stepping.Lock()
+	v.send = send
+	send(v.ledger.Reports())
+	v.stepping.Unlock()
+	v.step(ctx)
+}
+
+// Run keeps the ledger up to date until ctx ends.
+func (v *Inventory) Run(ctx context.Context) {
+	defer func() { v.step(context.WithoutCancel(ctx)) }()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.wake:
+		case <-time.After(pulse.In(checkEvery)):
+		}
+		began := time.Now()
+		v.step(context.WithoutCancel(ctx))
+		select { // a prune of many volumes must not save the ledger for each
+		case <-ctx.Done():
+		case <-time.After(min(4*time.Since(began), time.Second)):
+		}
+	}
+}
+
+func (v *Inventory) step(ctx context.Context) {
+	v.stepping.Lock()
+	defer v.stepping.Unlock()
+	v.mu.Lock()
+	uses := v.uses.Take()
+	v.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, scanTime)
+	defer cancel()
+	reports, changed := v.ledger.Step(disk{v.store, ctx}, uses, time.Now().UTC())
+	if reports != nil {
+		v.send(reports)
+	}
+	if changed || v.unsaved {
+		err := v.save()
+		if err != nil && changed {
+			v.log.Warn("cannot save the inventory of the volumes, trying again", "err", err)
+		}
+		v.unsaved = err != nil
+	}
+}
+
+func (v *Inventory) save() error {
+	path := v.store.VolumePath(File)
+	if len(v.ledger.Volumes) == 0 {
+		return os.RemoveAll(path)
+	}
+	text, err := json.Marshal(v.ledger)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(path, text, 0o600, atomicfile.SyncFile)
+}
+
+func (v *Inventory) poke() {
+	select {
+	case v.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Follow is Uses.Follow. It does not wait for the disk.
+func (v *Inventory) Follow(tasks map[swarmnet.TaskID]swarmnet.Task, runs func(swarmnet.TaskID) bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.uses.Follow(tasks, runs, time.Now().UTC()) {
+		v.poke()
+	}
+}
+
+// Change is Uses.Change.
+func (v *Inventory) Change(name string, change func(*Use)) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.uses.Change(name, change)
+	v.poke()
+}
+
+// Entry returns the record of a volume, or the zero value.
+func (v *Inventory) Entry(name string) Entry {
+	v.stepping.Lock()
+	defer v.stepping.Unlock()
+	return v.ledger.Volumes[name]
+}

@@ -1,0 +1,98 @@
+package inventory
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Use is what has happened to a volume since the last step.
+type Use struct {
+	Service    string // one that needs it
+	Generation uint64
+	// Writer is a slot or sandbox that may have written to it from Since on. Ended is set if none does any more.
+	Writer  string
+	Since   time.Time
+	Ended   bool
+	Deleted bool // a directory of its name is a new volume
+}
+
+// Uses collects the uses of volumes between two steps, so that no short task is missed.
+type Uses struct {
+	tasks map[swarmnet.TaskID]swarmnet.Task
+	uses  map[string]Use
+}
+
+// Follow takes the node's tasks and sandboxes before they start. A workload that is no longer among them counts while
+// it runs. Follow reports whether a step is needed.
+func (s *Uses) Follow(all map[swarmnet.TaskID]swarmnet.Task, runs func(swarmnet.TaskID) bool, now time.Time) bool {
+	active := map[swarmnet.TaskID]swarmnet.Task{}
+	for id, t := range all {
+		if st := t.Status.State; t.Spec.LocalVolumes() != nil && st >= swarmnet.TaskAssigned && !st.Terminal() {
+			active[id] = t
+		}
+	}
+	for id, t := range s.tasks {
+		if _, still := active[id]; !still && runs(id) {
+			active[id] = t
+		}
+	}
+	same := func(a, b swarmnet.Task) bool { return a.Status.State == b.Status.State }
+	if maps.EqualFunc(s.tasks, active, same) {
+		return false
+	}
+	s.tasks = active
+	for name, u := range s.uses {
+		u.Ended = u.Writer != ""
+		s.uses[name] = u
+	}
+	for _, t := range slices.SortedFunc(maps.Values(active), lastingLast) {
+		for _, v := range t.Spec.LocalVolumes() {
+			s.Change(v.Name, func(u *Use) {
+				if !t.Standalone() {
+					u.Service = t.ServiceName
+				}
+				if v.Writes {
+					u.Writer, u.Since, u.Ended = t.ShortName(), cmp.Or(u.Since, now), false
+					u.Generation = max(u.Generation, t.Generations[v.Name])
+				}
+			})
+		}
+	}
+	return true
+}
+
+// lastingLast orders tasks so that a service's oldest one is named as the writer, and not a job or a sandbox beside it.
+func lastingLast(a, b swarmnet.Task) int {
+	return cmp.Or(cmp.Compare(len(a.Service), len(b.Service)), cmp.Compare(b.Meta.Created, a.Meta.Created),
+		cmp.Compare(a.ID, b.ID))
+}
+
+// Change changes the use of a volume for the next step.
+func (s *Uses) Change(name string, change func(*Use)) {
+	if swarmnet.ValidateVolumeName(name) != nil { // a template may give any text
+		return
+	}
+	if s.uses == nil {
+		s.uses = map[string]Use{}
+	}
+	u := s.uses[name]
+	change(&u)
+	s.uses[name] = u
+}
+
+// Take returns the uses for a step, and keeps only those of the present writers.
+func (s *Uses) Take() map[string]Use {
+	taken := s.uses
+	s.uses = map[string]Use{}
+	for name, u := range taken {
+		if u.Writer != "" && !u.Ended {
+			u.Deleted = false
+			s.uses[name] = u
+		}
+	}
+	return taken
+}
