@@ -101,8 +101,8 @@ test-full test-long: ## all slow tests; continues an unfinished run, unless REST
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
-test-simulation: ## the first sixty seeds of the simulation, and its cluster of twenty nodes
-	$(TEST) -run "CutAndHeal|DataIsSafe|LargeCluster" -skip /others ./internal/testing/simulation $(REPORT)
+test-simulation: ## the first eighty seeds of the simulation, and its cluster of twenty nodes
+	$(TEST) -run "CutAndHeal|Safe|LargeCluster" -skip /others ./internal/testing/simulation $(REPORT)
 test-seeds: ## all seeds of the simulations
 	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(TEST) ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)

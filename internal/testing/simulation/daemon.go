@@ -8,6 +8,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/inventory"
 )
 
 // These are the delays of an agent.
@@ -51,6 +52,9 @@ type daemon struct {
 	planning bool
 	applying bool
 	dirty    bool
+	uses     inventory.Uses
+	reports  inventory.Outbox
+	former   []swarmnet.NodeID
 }
 
 func newDaemon(n *node) *daemon {
@@ -61,6 +65,9 @@ func newDaemon(n *node) *daemon {
 }
 
 func (d *daemon) begin() {
+	if d.w.data != nil {
+		d.openVolumes()
+	}
 	d.changed()
 	d.connect(0)
 	d.periodic(lookAgainEvery, d.changed)

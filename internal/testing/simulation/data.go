@@ -12,11 +12,8 @@ import (
 // RunWithData simulates services with volumes and with shared storage beside others. First there are only outages.
 // Then users also update, scale, drain, release and restore. See dataChecks for what must hold.
 func RunWithData(seed uint64) (failures, trace []string) {
-	w := New(seed*3, 5) // the clocks agree
-	w.data = &dataChecks{w: w, homes: map[string]*node{}, addrs: map[string]string{}}
-	w.group.commit(w.time(), []state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
-	s := &schedule{World: w}
-	w.run(4 * time.Second)
+	s := withData(seed)
+	w := s.World
 	s.user(s.network("app"))
 	w.run(time.Second)
 	s.user(s.dataServices()...)
@@ -49,14 +46,37 @@ func RunWithData(seed uint64) (failures, trace []string) {
 		}
 		w.run(s.between(0, 4*time.Second))
 	}
-	w.run(40 * time.Second) // every outage ends
-	for n := range w.group.truth().Nodes() {
+	s.recover()
+	return w.failures, w.trace
+}
+
+// recover ends all outages and drains, and follows the advice of waiting slots. Then all services must run.
+func (s *schedule) recover() {
+	s.run(40 * time.Second)
+	for n := range s.group.truth().Nodes() {
 		n.Spec.Availability = swarmnet.AvailabilityActive
 		s.user(state.UpdateNode{ID: n.ID, Spec: n.Spec})
 	}
-	w.run(60 * time.Second)
-	w.data.allRun()
-	return w.failures, w.trace
+	s.run(20 * time.Second)
+	for range 12 {
+		if (s.model != nil || s.data.released) && s.followAdvice() {
+			s.run(10 * time.Second)
+		}
+	}
+	s.run(40 * time.Second)
+	s.data.allRun()
+}
+
+// withData returns a cluster of five nodes at the highest feature level, whose clocks agree.
+func withData(seed uint64) *schedule {
+	w := New(seed*3, 5)
+	w.data = &dataChecks{w: w, homes: map[string]*node{}, addrs: map[string]string{}}
+	w.group.commit(w.time(), []state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
+	for _, n := range w.nodes {
+		n.daemon.openVolumes()
+	}
+	w.run(4 * time.Second)
+	return &schedule{World: w}
 }
 
 func (s *schedule) dataServices() (cmds []state.Command) {

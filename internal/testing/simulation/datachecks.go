@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
 // dataChecks checks each start and stop of a workload:
@@ -38,6 +39,10 @@ func (c *dataChecks) starts(l *workload) {
 	}
 	slot := l.task.SlotName()
 	c.w.note("%s starts on %s", slot, l.n.name)
+	if c.w.model != nil {
+		c.w.model.starts(l)
+		return
+	}
 	for _, o := range c.running(l) {
 		if o.n == l.n || !l.task.Spec.Pinned() {
 			c.w.fail("%s starts on %s, while %s writes to its data on %s", slot, l.n.name, o.task.SlotName(), o.n.name)
@@ -80,8 +85,12 @@ func (c *dataChecks) allRun() {
 		if v.Spec.Mode.PerNode() {
 			want = len(c.w.nodes)
 		}
+		if v.Spec.Mode.IsJob() && orchestrator.StatusIn(truth, v).Converged {
+			continue
+		}
 		if got := len(c.running(&workload{task: swarmnet.Task{Service: v.ID}})); got != want || !v.Update.Settled() {
-			c.w.fail("in the end %s has %d of %d tasks: %s", v.Spec.Name, got, want, v.Update.Message)
+			c.w.fail("in the end %s has %d of %d tasks: %s %v", v.Spec.Name, got, want, v.Update.Message,
+				orchestrator.StatusIn(truth, v).Problems)
 		}
 	}
 }

@@ -27,6 +27,7 @@ type manager struct {
 // served is a session from the manager's side.
 type served struct {
 	feed     dispatcher.Feed
+	volumes  dispatcher.VolumeFeed
 	stream   *stream
 	pending  []state.Command // reports that must be proposed
 	taken    uint64
@@ -73,10 +74,10 @@ func (m *manager) round() {
 }
 
 // open handles an agent's Hello. It commits the session to the state, and then sends the welcome and the complete set.
-func (m *manager) open(s *stream, desc swarmnet.NodeDescription, epoch uint64, welcome func(epoch uint64)) {
+func (m *manager) open(s *stream, cmd state.OpenSession, epoch uint64, welcome func(epoch uint64)) {
 	n, ok := m.view.Node(s.agent.id)
 	old := m.sessions[s.agent.id]
-	if !ok || epoch != 0 && n.Epoch != epoch || old != nil && old.stream == nil {
+	if !ok || cmd.Node != n.ID || epoch != 0 && n.Epoch != epoch || old != nil && old.stream == nil {
 		s.close(s.managerEnd)
 		return
 	}
@@ -86,7 +87,7 @@ func (m *manager) open(s *stream, desc swarmnet.NodeDescription, epoch uint64, w
 	if old != nil {
 		m.end(old)
 	}
-	cmd := state.OpenSession{Node: s.agent.id, Description: desc, Manager: m.id, NewEpoch: epoch == 0}
+	cmd.Manager, cmd.NewEpoch = m.id, epoch == 0
 	cmds := []state.Command{cmd}
 	if m.view.WantsReport(s.agent.id) {
 		cmds = append(cmds, state.ReportUse{Node: s.agent.id})

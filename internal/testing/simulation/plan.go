@@ -51,6 +51,9 @@ func (d *daemon) plan() {
 		d.want.Revision = d.set.Revision
 	}
 	d.planned = d.set
+	if d.w.data != nil {
+		d.followVolumes(d.set.Tasks)
+	}
 	d.paused = d.w.now + min(pausePerObject*time.Duration(len(d.set.Nodes)+len(d.set.Endpoints)), mostPause)
 	d.w.figures.planned(d, last)
 	assigned := map[swarmnet.TaskID]bool{}

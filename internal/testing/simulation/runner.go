@@ -41,6 +41,7 @@ func (l *workload) end(code int) {
 	if l.status.Phase < executor.Ended {
 		l.status.Phase, l.status.EndedAt, l.status.ExitCode, l.listens = executor.Ended, l.n.clock(), code, false
 		l.n.w.ended = l.n.w.now
+		l.n.touch(l.task)
 		l.changed()
 	}
 }
@@ -184,6 +185,7 @@ func (r *runner) start() {
 		l.addrs = append(l.addrs, ep.Addrs...)
 	}
 	w.data.starts(l)
+	l.n.touch(l.task)
 	r.d.loads[r.id] = l
 	w.after(w.between(startFirst, startLast), func() {
 		if !l.there() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -44,8 +45,11 @@ func (d *daemon) open(m *node) {
 		}
 	}))
 	epoch := d.epoch
+	hello := state.OpenSession{
+		Node: d.id, Description: d.description(), HasVolumes: d.reports.HasVolumes(), Former: d.former,
+	}
 	s.ask(m.guard(func() {
-		m.manager.open(s, d.description(), epoch, func(epoch uint64) {
+		m.manager.open(s, hello, epoch, func(epoch uint64) {
 			d.guard(func() {
 				if d.stream != s {
 					return
@@ -62,6 +66,7 @@ func (d *daemon) welcome(epoch uint64) {
 	d.epoch, d.told, d.asked, d.sessions, d.welcomed = epoch, 0, false, d.w.now, true
 	d.fold = session.Fold{}
 	d.outbox.NewStream()
+	d.reports.NewStream()
 	d.flush()
 	d.changed()
 }
@@ -125,6 +130,9 @@ func (d *daemon) flush() {
 	if !d.welcomed {
 		return
 	}
+	d.reports.Send(func(reports []swarmnet.VolumeReport, complete bool) {
+		d.send(func(m *manager, ss *served) { m.reportVolumes(ss, reports, complete) })
+	})
 	if updates := d.outbox.Next(); updates != nil {
 		d.send(func(m *manager, ss *served) { m.report(ss, updates) })
 	}

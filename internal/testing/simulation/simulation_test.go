@@ -42,6 +42,15 @@ func TestDataIsSafe(t *testing.T) {
 	})
 }
 
+// TestVolumesAreSafe shows that the conditions of volumeModel hold through random commands of users, and outages.
+func TestVolumesAreSafe(t *testing.T) {
+	inTwoParts(t, RunWithVolumes, few/2, []uint64{
+		28,  // the slot of a host that had joined again did not wait for the reports after a restore
+		40,  // a sandbox got no warning while a service read the empty volume on another node
+		197, // a node that lost its first session after a restore was no longer waited for
+	})
+}
+
 type simulate func(seed uint64) (failures, trace []string)
 
 // inTwoParts runs the seeds in known and the first few, and then the others unless the test is short.

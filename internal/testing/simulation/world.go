@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/inventory"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -25,6 +26,7 @@ type World struct {
 	// streams are the session streams with at least one open end.
 	streams  []*stream
 	data     *dataChecks   // nil in a run without data
+	model    *volumeModel  // nil except in RunWithVolumes
 	figures  *figures      // nil unless the run measures a large cluster
 	bulk     bool          // see together
 	regroups bool          // memberships is about to run
@@ -58,6 +60,7 @@ type node struct {
 	loads   map[swarmnet.TaskID]*workload
 	kernel  kernel
 	lease   time.Duration // time when the managers last confirmed the node
+	volumes volumes
 }
 
 // New creates a cluster with the given number of nodes. The first three are managers. It only has an ingress network.
@@ -71,6 +74,7 @@ func newWorld(seed uint64, nodes int, f *figures) *World {
 		w.links[i] = make([]link, nodes)
 		name := fmt.Sprintf("n%d", i+1)
 		n := &node{w: w, id: swarmnet.NodeID(swarmnet.DeriveID("node", name)), name: name, at: i, loads: map[swarmnet.TaskID]*workload{}}
+		n.volumes.dirs = map[string]inventory.Contents{}
 		if seed%3 == 2 {
 			n.fast = time.Duration(rand.New(rand.NewPCG(seed, uint64(2+i))).Int64N(int64(time.Hour)))
 		}
