@@ -27,6 +27,7 @@ type filterFunc[T any] func(obj T, value string) bool
 type lister[T, R any] struct {
 	use, short, long, example string
 	columns                   []column[R]
+	columnsByFlags            func() []column[R] // replaces columns, unless it is nil
 	quiet                     func(R) string
 	quietText                 string // help of --quiet; default: ids only
 	filters                   map[string]filterFunc[T]
@@ -56,6 +57,9 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		}
 		if err != nil {
 			return err
+		}
+		if l.columnsByFlags != nil {
+			l.columns = l.columnsByFlags()
 		}
 		out, err := newPrinter(format, l.columns)
 		if err != nil {

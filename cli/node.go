@@ -17,7 +17,7 @@ import (
 func (a *app) nodeCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "node", Short: "Manage the cluster's nodes"})
 	cmd.AddCommand(a.nodeLsCmd(), a.nodeInspectCmd(), a.nodePsCmd(), a.nodeUpdateCmd(), a.nodeRoleCmd("promote", swarmnet.RoleManager),
-		a.nodeRoleCmd("demote", swarmnet.RoleWorker), a.nodeRmCmd())
+		a.nodeRoleCmd("demote", swarmnet.RoleWorker), a.nodeConfirmCmd(), a.nodeRmCmd())
 	return cmd
 }
 
@@ -173,4 +173,24 @@ func (a *app) nodePsCmd() *cobra.Command {
 	})
 	cmd.ValidArgsFunction = a.complete(0, nodeNames)
 	return cmd
+}
+
+func (a *app) nodeConfirmCmd() *cobra.Command {
+	return &cobra.Command{Use: "confirm NODE…", Short: "Accept a suspected clone as the node",
+		Long: `If a node returns with another hostname and another address, it may be a clone of the machine, with
+outdated volumes. So it gets no slot with data, and the original takes its place again when it starts.
+Confirm the node if the machine has only moved, or if the clone shall replace the original. The slots
+then start on this machine's volumes.`,
+		Example: "  swarmnet node confirm n2",
+		Args:    atLeast("NODE"), ValidArgsFunction: a.complete(0, nodeNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			control, err := a.controlOfLevel(cmd, swarmnet.VolumeLevel)
+			if err != nil {
+				return err
+			}
+			return a.each(args, func(ref string) error {
+				_, err := control.ConfirmNode(cmd.Context(), &pb.ObjectRef{Ref: ref})
+				return err
+			})
+		}}
 }

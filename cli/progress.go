@@ -47,6 +47,7 @@ func (w *waitFlags) add(cmd *cobra.Command) {
 
 // wait shows the progress of a service until it has converged. changed is the service as the command left it.
 func (a *app) wait(ctx context.Context, w waitFlags, changed ops.Change) error {
+	a.warn(changed.GetStatus().GetWarnings())
 	if !w.quiet {
 		defer a.noteFullNetworks(ctx, changed)
 	}
@@ -104,4 +105,11 @@ func (p *progress) end(s string) {
 		return
 	}
 	fmt.Fprintln(p.w, s)
+}
+
+// warn prints warnings about data, which --quiet does not suppress.
+func (a *app) warn(lines []string) {
+	for _, line := range lines {
+		fmt.Fprintln(a.stderr, "warning: "+printable(line))
+	}
 }

@@ -120,6 +120,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 			spec.Ports = exposed.Ports
 		}
 	}
+	a.warn(a.ops().VolumeWarnings(ctx, spec.Task))
 	cid, err := openCIDFile(f.cidFile)
 	if err != nil {
 		return err

@@ -15,11 +15,15 @@ import (
 )
 
 func (a *app) serviceReleaseCmd() *cobra.Command {
-	var node string
+	var (
+		node string
+		stop bool
+	)
 	cmd := &cobra.Command{
 		Use: "release SERVICE.SLOT…", Short: "Let slots that wait for their node start elsewhere, without their data",
 		Long: `A slot with a volume stays on its node, and waits while that node is away or drained. This command ends
-the wait: the slot starts on another node, where its volume is empty unless you have copied it.
+the wait: the slot starts on another node, with an empty volume. With --node, it starts on the copy
+that this node has, which becomes the current one for all services.
 
 The volume on the old node is not removed. If that node is only cut off, its task runs on until it returns.`,
 		Example: "  swarmnet service release pg.1\n  swarmnet service release --node n2 pg.1",
@@ -33,9 +37,13 @@ The volume on the old node is not removed. If that node is only cut off, its tas
 			if dot < 1 || err != nil || number == 0 {
 				return usagef("%q is not a slot: SERVICE.SLOT such as db.1 is wanted", arg)
 			}
-			requests[arg] = &pb.ReleaseSlotRequest{Service: arg[:dot], Slot: uint32(number), Node: node}
+			requests[arg] = &pb.ReleaseSlotRequest{Service: arg[:dot], Slot: uint32(number), Node: node, Stop: stop}
 		}
-		control, err := a.controlOfLevel(cmd, swarmnet.SlotLevel)
+		level := uint32(swarmnet.SlotLevel)
+		if stop {
+			level = swarmnet.VolumeLevel
+		}
+		control, err := a.controlOfLevel(cmd, level)
 		if err != nil {
 			return err
 		}
@@ -44,7 +52,8 @@ The volume on the old node is not removed. If that node is only cut off, its tas
 			return err
 		})
 	}
-	cmd.Flags().StringVar(&node, "node", "", "node to which you have copied the data; default: any node")
+	cmd.Flags().StringVar(&node, "node", "", "node whose volumes the slot gets; default: any node")
+	cmd.Flags().BoolVar(&stop, "stop", false, "stop the slot's task if it still runs")
 	_ = cmd.RegisterFlagCompletionFunc("node", a.complete(0, nodeNames)) // the flag exists
 	return cmd
 }

@@ -10,14 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 func (a *app) volumeCmd() *cobra.Command {
-	cmd := group(&cobra.Command{Use: "volume", Short: "Manage the volumes of this node",
+	cmd := group(&cobra.Command{Use: "volume", Short: "Manage the volumes of this node, and find those of the cluster",
 		Long: `Manage the volumes of this node. A volume is a named directory that outlives its containers, or a
 share of NFS or CIFS. The first container that mounts it creates it. An empty one gets the image's
 files at that place.`,
@@ -28,32 +27,7 @@ files at that place.`,
 }
 
 func (a *app) listVolumes(ctx context.Context, _ bool) ([]*pb.Volume, error) {
-	images, err := a.images(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list, err := images.ListVolumes(ctx, &pb.ListVolumesRequest{})
-	return list.GetVolumes(), err
-}
-
-func (a *app) volumeLsCmd() *cobra.Command {
-	type row struct{ Name, Mountpoint, UsedBy string }
-	return lsCmd(a, lister[*pb.Volume, row]{
-		short:   "List the volumes of this node",
-		long:    "List the volumes of this node, with their directories and the sandboxes that mount them.",
-		example: "  swarmnet volume ls",
-		columns: []column[row]{{"VOLUME NAME", "Name"}, {"MOUNTPOINT", "Mountpoint"}, {"USED BY", "UsedBy"}},
-		quiet:   func(r row) string { return r.Name }, quietText: "names only", list: a.listVolumes,
-		filters: map[string]filterFunc[*pb.Volume]{
-			"name":     func(v *pb.Volume, part string) bool { return strings.Contains(v.GetName(), part) },
-			"label":    func(v *pb.Volume, label string) bool { return hasLabel(v.GetOptions().GetLabels(), label) },
-			"dangling": func(v *pb.Volume, is string) bool { return (len(v.GetUsers()) == 0) == (is == "true") },
-		},
-		values: map[string][]string{"dangling": {"true", "false"}},
-		row: func(v *pb.Volume, noTrunc bool) row {
-			return row{v.GetName(), v.GetPath(), truncate(strings.Join(v.GetUsers(), ", "), 40, noTrunc)}
-		},
-	})
+	return a.ops().Volumes(ctx, "", false)
 }
 
 func (a *app) volumeCreateCmd() *cobra.Command {
@@ -97,38 +71,12 @@ then each node creates the volume, and one on a server pins no task to its node.
 	return cmd
 }
 
-// volumeInfo has the fields of `docker volume inspect`, and the volume's users.
-type volumeInfo struct {
-	Name, Driver, Scope, Mountpoint string
-	Labels, Options                 map[string]string
-	UsedBy                          []string
-}
-
-func (a *app) volumeInspectCmd() *cobra.Command {
-	get := func(ctx context.Context, name string) (any, error) {
-		all, err := a.listVolumes(ctx, false)
-		for _, v := range all {
-			if v.GetName() == name {
-				o := cmp.Or(wire.VolumeOptionsFromProto(v.GetOptions()), &swarmnet.VolumeOptions{})
-				return volumeInfo{
-					name, "local", "local", v.GetPath(), o.Labels, dockerview.DriverOptions(*o), v.GetUsers(),
-				}, nil
-			}
-		}
-		return nil, cmp.Or(err, fmt.Errorf("volume %q: this node does not have it: see `swarmnet volume ls`", name))
-	}
-	cmd := inspectCmd(a, "VOLUME", "Show all fields of volumes of this node",
-		completeListed(a.listVolumes, (*pb.Volume).GetName), get)
-	cmd.Long = "Show all fields of volumes of this node, as a JSON array. If a volume has a device, its Mountpoint\n" +
-		"stays empty: only the containers have the mount."
-	cmd.Example = "  swarmnet volume inspect cache"
-	return cmd
-}
-
 func (a *app) volumeRmCmd() *cobra.Command {
-	return &cobra.Command{Use: "rm VOLUME…", Aliases: []string{"remove"}, Short: "Delete volumes of this node",
-		Long: "Delete volumes of this node with their files. Those on a server or another device stay. No sandbox\n" +
-			"may mount the volumes, not even a stopped one.",
+	var force bool
+	cmd := &cobra.Command{Use: "rm VOLUME…", Aliases: []string{"remove"}, Short: "Delete volumes of this node",
+		Long: `Delete volumes of this node with their files. Those on a server or another device stay. No sandbox
+may mount the volumes, not even a stopped one. A volume is also in use while a service needs it, even
+if that service is scaled to 0 or waits for this node.`,
 		Example: "  swarmnet volume rm cache",
 		Args:    atLeast("VOLUME"), ValidArgsFunction: completeListed(a.listVolumes, (*pb.Volume).GetName),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -136,9 +84,15 @@ func (a *app) volumeRmCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			remove := images.RemoveVolume
+			if force {
+				remove = images.ForceRemoveVolume
+			}
 			return a.each(args, func(ref string) error {
-				_, err := images.RemoveVolume(cmd.Context(), &pb.ObjectRef{Ref: ref})
+				_, err := remove(cmd.Context(), &pb.ObjectRef{Ref: ref})
 				return err
 			})
 		}}
+	cmd.Flags().BoolVar(&force, "force", false, "delete the data even if a service needs it")
+	return cmd
 }

@@ -125,6 +125,7 @@ func (c *call) createContainer(api nodeAPI) error {
 		return err
 	}
 	spec.Name = strings.TrimPrefix(c.query("name"), "/")
+	warnings = append(warnings, c.ops.VolumeWarnings(c.ctx, spec.Task)...)
 	m, err := api.CreateSandbox(c.ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec)})
 	if ops.IsNotFound(err) { // clients take 404 for a missing image, and pull it
 		return invalid("%s", ops.Message(err))

@@ -105,6 +105,7 @@ func (c *call) createService() error {
 	if err != nil {
 		return err
 	}
+	warnings = append(warnings, s.GetStatus().GetWarnings()...)
 	return c.reply(http.StatusCreated, swarm.ServiceCreateResponse{ID: s.GetId(), Warnings: withSocket(warnings, s)})
 }
 
@@ -150,6 +151,7 @@ func (c *call) updateService() error {
 	if !sameMounts || next.DockerSocketChoice() != s.Spec.DockerSocketChoice() {
 		warnings = withSocket(warnings, changed.Service)
 	}
+	warnings = append(warnings, changed.GetStatus().GetWarnings()...)
 	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{Warnings: warnings})
 }
 

@@ -59,7 +59,7 @@ func (c *call) listVolumes(api nodeAPI) error {
 func noVolume(name string) error { return fail(http.StatusNotFound, "get %s: no such volume", name) }
 
 func (c *call) replyVolume(api nodeAPI, status int, name string) error {
-	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{Name: name})
 	for _, m := range list.GetVolumes() {
 		if m.GetName() == name {
 			return c.reply(status, volumeTo(m))

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -105,8 +106,9 @@ type patience struct {
 	since time.Time
 	told  map[string]bool
 
-	problem      string // see stalled
-	problemSince time.Time
+	problem        string // see stalled
+	problemSince   time.Time
+	undecidedSince time.Time
 }
 
 // step returns new lines, with each error only once. enough is true if tasks have been failing for too long without
@@ -158,5 +160,20 @@ func stopped(s swarmnet.Service, version uint64) error {
 			return fmt.Errorf("the update of %s was rolled back: %s", s.Spec.Name, s.Update.Message)
 		}
 	}
+	return nil
+}
+
+// undecided returns an error if a slot has waited for a user's decision for stallTime, because waiting does not help.
+func (p *patience) undecided(c convergence, now time.Time) error {
+	for _, problem := range c.Status.Problems {
+		if swarmnet.AwaitsDecision(problem.Reason) {
+			p.undecidedSince = cmp.Or(p.undecidedSince, now)
+			if now.Sub(p.undecidedSince) < stallTime {
+				return nil
+			}
+			return errors.New(problem.Reason)
+		}
+	}
+	p.undecidedSince = time.Time{}
 	return nil
 }

@@ -42,6 +42,9 @@ func (c Client) waitForJob(ctx context.Context, id string, w Waiting) error {
 				failed[p.Task] = true
 			}
 		}
+		if err := hope.undecided(state, time.Now()); err != nil {
+			return err
+		}
 		policy := s.Spec.Task.Restart
 		endless := policy.Condition != swarmnet.RestartNone && policy.MaxAttempts == 0
 		if !w.Live && endless && len(failed) >= maxEarlyEnds && time.Since(hope.since) >= leastPatience {

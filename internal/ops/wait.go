@@ -54,6 +54,9 @@ func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) e
 			return nil
 		}
 		state := convergence(s)
+		if err := hope.undecided(state, time.Now()); err != nil {
+			return err
+		}
 		advice.step(ctx, state)
 		switch {
 		case s.Status.Converged:

@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/dockerview"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// volumeCopy is a volume on one node. Node and State are empty if that node was asked, and not the managers.
+type volumeCopy struct {
+	Node, State string
+	UsedBy      []string
+	Writing     bool
+	Writer      string
+	Written     time.Time
+	Size        *uint64
+}
+
+func newVolumeCopy(r *pb.VolumeReport, users []string, size *uint64) volumeCopy {
+	c := volumeCopy{UsedBy: users, Writing: r.GetWriting(), Writer: r.GetWriter(), Size: size}
+	if r.GetWritten() != nil {
+		c.Written = r.GetWritten().AsTime()
+	}
+	return c
+}
+
+// listedVolume is a row of volume ls. local is nil in the list of the cluster.
+type listedVolume struct {
+	volumeCopy
+	name  string
+	local *pb.Volume
+}
+
+func (a *app) nodeVolumes(ctx context.Context, name string, sizes bool) (out []listedVolume, err error) {
+	all, err := a.ops().Volumes(ctx, name, sizes)
+	for _, v := range all {
+		out = append(out, listedVolume{newVolumeCopy(v.GetReport(), v.GetUsers(), v.Size), v.GetName(), v})
+	}
+	return out, err
+}
+
+func (a *app) clusterVolumes(cmd *cobra.Command, name string, sizes bool) (out []listedVolume, err error) {
+	control, err := a.controlOfLevel(cmd, swarmnet.VolumeLevel)
+	if err != nil {
+		return nil, err
+	}
+	all, err := ops.ListClusterVolumes(cmd.Context(), control, name, sizes)
+	for _, v := range all {
+		r := v.GetCopy().GetReport()
+		c := newVolumeCopy(r, v.GetServices(), v.Size)
+		c.Node, c.State = v.GetNodeName(), v.GetState()
+		out = append(out, listedVolume{volumeCopy: c, name: r.GetName()})
+	}
+	return out, err
+}
+
+type volumeRow struct{ Name, Mountpoint, UsedBy, Node, State, LastWrite, Size string }
+
+func (v listedVolume) row(now time.Time, noTrunc bool) volumeRow {
+	r := volumeRow{
+		Name: v.name, Mountpoint: v.local.GetPath(), UsedBy: truncate(strings.Join(v.UsedBy, ", "), 40, noTrunc),
+		Node: v.Node, State: v.State, LastWrite: ago(v.Written, now), Size: "N/A",
+	}
+	if v.Writing {
+		r.LastWrite = "in use"
+	}
+	if v.Writer != "" {
+		r.LastWrite = strings.TrimSpace(r.LastWrite + " by " + v.Writer)
+	}
+	if v.Size != nil {
+		r.Size = decimalSize(int64(*v.Size))
+	}
+	return r
+}
+
+func (a *app) volumeLsCmd() *cobra.Command {
+	var (
+		cmd            *cobra.Command
+		cluster, sizes bool
+	)
+	cmd = lsCmd(a, lister[listedVolume, volumeRow]{
+		short: "List the volumes of this node, or of all nodes",
+		long: `List the volumes of this node, with their directories and the sandboxes or services that use them.
+With --cluster, a manager lists those of all nodes, also of nodes that are down. STATE is one of:
+  current   has the latest data of that name; services go to this node
+  outdated  another copy was written later, or a service has moved on to another
+  diverged  it is unclear which copy is current
+  per-node  a global or multi-replica service has a separate one on each node
+  empty     has no files on the node`,
+		example: "  swarmnet volume ls\n  swarmnet volume ls --cluster --size",
+		columnsByFlags: func() []column[volumeRow] {
+			all := []column[volumeRow]{{"VOLUME NAME", "Name"}, {"MOUNTPOINT", "Mountpoint"}, {"USED BY", "UsedBy"}}
+			if cluster {
+				all = []column[volumeRow]{
+					all[0], {"NODE", "Node"}, {"STATE", "State"}, all[2], {"LAST WRITE", "LastWrite"},
+				}
+			}
+			if sizes {
+				all = append(all, column[volumeRow]{"SIZE", "Size"})
+			}
+			return all
+		},
+		quiet: func(r volumeRow) string { return r.Name }, quietText: "names only",
+		list: func(ctx context.Context, _ bool) ([]listedVolume, error) {
+			filters, _ := cmd.Flags().GetStringArray("filter")
+			has := func(key string) bool {
+				return slices.ContainsFunc(filters, func(f string) bool { _, ok := cutKey(f, key); return ok })
+			}
+			switch {
+			case cluster && has("label"):
+				return nil, usagef("the filter label does not go with --cluster: only a volume's node knows its labels")
+			case cluster:
+				return a.clusterVolumes(cmd, "", sizes)
+			case has("node"):
+				return nil, usagef("the filter node needs --cluster")
+			}
+			return a.nodeVolumes(ctx, "", sizes)
+		},
+		filters: map[string]filterFunc[listedVolume]{
+			"name":  func(v listedVolume, part string) bool { return strings.Contains(v.name, part) },
+			"node":  func(v listedVolume, name string) bool { return v.Node == name },
+			"label": func(v listedVolume, l string) bool { return hasLabel(v.local.GetOptions().GetLabels(), l) },
+			"dangling": func(v listedVolume, is string) bool {
+				return (len(v.UsedBy) == 0 && !(cluster && v.Writing)) == (is == "true")
+			},
+		},
+		values: map[string][]string{"dangling": {"true", "false"}},
+		row:    func(v listedVolume, noTrunc bool) volumeRow { return v.row(a.now(), noTrunc) },
+	})
+	cmd.Flags().BoolVar(&cluster, "cluster", false, "list the volumes of all nodes")
+	cmd.Flags().BoolVarP(&sizes, "size", "s", false, "measure the disk usage")
+	return cmd
+}
+
+// volumeInfo has the fields of `docker volume inspect`, the volume's users, and the nodes that have it.
+type volumeInfo struct {
+	Name, Driver, Scope, Mountpoint string
+	Labels, Options                 map[string]string
+	UsedBy                          []string
+	Copies                          []volumeCopy
+}
+
+func (a *app) volumeInspectCmd() *cobra.Command {
+	var (
+		cmd            *cobra.Command
+		cluster, sizes bool
+	)
+	get := func(ctx context.Context, name string) (any, error) {
+		info := volumeInfo{Name: name, Driver: "local", Scope: "local"}
+		if err := swarmnet.ValidateVolumeName(name); err != nil {
+			return nil, err
+		}
+		copies, err := a.clusterVolumes(cmd, name, sizes) // a worker cannot ask
+		if !cluster {
+			var here []listedVolume
+			if here, err = a.nodeVolumes(ctx, name, sizes && copies == nil); here == nil {
+				return nil, cmp.Or(err, notOnNode(name, copies))
+			}
+			v := here[0].local
+			o := cmp.Or(wire.VolumeOptionsFromProto(v.GetOptions()), &swarmnet.VolumeOptions{})
+			info.Mountpoint, info.UsedBy = v.GetPath(), v.GetUsers()
+			info.Labels, info.Options = o.Labels, dockerview.DriverOptions(*o)
+			if copies == nil {
+				copies = here
+			}
+		}
+		if copies == nil {
+			return nil, cmp.Or(err, fmt.Errorf("volume %q: no node has it: see `swarmnet volume ls --cluster`", name))
+		}
+		for _, c := range copies {
+			info.Copies = append(info.Copies, c.volumeCopy)
+		}
+		return info, nil
+	}
+	cmd = inspectCmd(a, "VOLUME", "Show all fields of volumes", completeListed(a.listVolumes, (*pb.Volume).GetName), get)
+	cmd.Long = `Show all fields of volumes of this node, as a JSON array. If a volume has a device, its Mountpoint
+stays empty: only the containers have the mount. Copies says who wrote to the volume last, and when.
+On a manager it covers all nodes.`
+	cmd.Example = "  swarmnet volume inspect cache"
+	cmd.Flags().BoolVar(&cluster, "cluster", false, "ask only the managers, so that this node need not have the volume")
+	cmd.Flags().BoolVarP(&sizes, "size", "s", false, "measure the disk usage")
+	return cmd
+}
+
+func notOnNode(name string, copies []listedVolume) error {
+	if copies != nil {
+		return fmt.Errorf("volume %q: this node does not have it, but %s does: "+
+			"see `swarmnet volume inspect --cluster %[1]s`", name, copies[0].Node)
+	}
+	return fmt.Errorf("volume %q: this node does not have it: see `swarmnet volume ls`", name)
+}
