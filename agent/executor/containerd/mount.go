@@ -150,7 +150,7 @@ func (e *Engine) mountVolume(ctx context.Context, id swarmnet.TaskID, v volumeDe
 	if err != nil {
 		return err
 	}
-	part, err := openBelow(dir, cmp.Or(v.Subpath, "."))
+	part, err := openBelow(dir, v.Subpath)
 	if err != nil {
 		return err
 	}
@@ -176,8 +176,22 @@ func makePrivate(point string) error {
 }
 
 // openBelow opens a path in dir, and makes it a directory if it is missing. No link can lead it out of dir, not even
-// one that a container changes meanwhile.
-func openBelow(dir, path string) (f *os.File, err error) {
+// one that a container changes meanwhile. It needs no permission to read, which root lacks on NFS with root_squash.
+func openBelow(dir, path string) (*os.File, error) {
+	top, err := os.OpenFile(dir, unix.O_PATH, 0)
+	if err != nil || path == "" {
+		return top, err
+	}
+	defer top.Close()
+	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_MAGICLINKS}
+	if fd, err := unix.Openat2(int(top.Fd()), path, &how); err == nil {
+		return os.NewFile(uintptr(fd), path), nil
+	}
+	return createBelow(dir, path)
+}
+
+// createBelow is openBelow for a missing path, and before Linux 5.6. It opens each directory for reading.
+func createBelow(dir, path string) (f *os.File, err error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -106,5 +107,30 @@ func TestVolumeIsFilledAgainAfterACrash(t *testing.T) {
 	names, _ := filepath.Glob(dir + "/*")
 	if got := strings.ReplaceAll(fmt.Sprint(names), dir, ""); got != "[/a /b]" || err != nil || v.needsFiles() {
 		t.Errorf("%s, %v", got, err)
+	}
+}
+
+// On an NFS export with root_squash, root has no more rights than a thread without capabilities has here.
+func TestVolumeIsOpenedWithoutPermissionToRead(t *testing.T) {
+	dir := t.TempDir()
+	defer os.Chmod(dir+"/db", 0o700)
+	defer os.Chmod(dir, 0o700)
+	runtime.LockOSThread() // the thread ends with the test
+	var none [2]unix.CapUserData
+	err := errors.Join(os.Mkdir(dir+"/db", 0), os.Symlink("db", dir+"/in"), os.Symlink("..", dir+"/out"),
+		os.Chmod(dir, 0o100), unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, _ := os.Stat(dir + "/db")
+	for _, c := range [][2]string{{dir + "/db", ""}, {dir, "db"}, {dir, "in"}} {
+		f, err := openBelow(c[0], c[1])
+		if got, _ := f.Stat(); !os.SameFile(got, want) {
+			t.Errorf("%q: %v", c, err)
+		}
+		f.Close()
+	}
+	if _, err := openBelow(dir, "out"); err == nil {
+		t.Error("a link leads out of the volume")
 	}
 }
