@@ -34,6 +34,9 @@ func (a *app) stackDeployCmd() *cobra.Command {
 only what differs is changed. Services start in the order of depends_on. The command waits for all of
 them, and fails if one does not start or is rolled back. If it is interrupted, run it again.
 
+A service may not start writing to a volume beside one that the files no longer have, as after a
+rename. With --prune, the old service stops first, even with --detach.
+
 Like docker stack deploy, but it waits by default, reads .env, and gives a secret or a config whose
 file has changed a new version.`,
 		Example: `  swarmnet stack deploy -c stack.yml shop

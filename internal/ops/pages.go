@@ -64,8 +64,12 @@ func ListServices(ctx context.Context, c pb.ControlClient) ([]*pb.Service, error
 }
 
 func listTasks(ctx context.Context, c pb.ControlClient, src TaskSource) ([]*pb.Task, error) {
+	var labels []string
+	if src.Label != "" {
+		labels = []string{src.Label}
+	}
 	return allPages(func(token string) ([]*pb.Task, string, error) {
-		r, err := c.ListTasks(ctx, &pb.ListTasksRequest{Service: src.Service, Node: src.Node,
+		r, err := c.ListTasks(ctx, &pb.ListTasksRequest{Service: src.Service, Node: src.Node, Labels: labels,
 			PageSize: pageSize, PageToken: token})
 		for _, m := range r.GetTasks() {
 			if src.withoutSpecs {

@@ -16,7 +16,8 @@ import (
 // TaskSource selects the tasks of a service, those of a node, or all tasks.
 type TaskSource struct {
 	Service, Node string
-	withoutSpecs  bool // drop them from each page, to save memory
+	Label         string // KEY=VALUE; if it is set, only tasks with it are selected
+	withoutSpecs  bool   // drop them from each page, to save memory
 }
 
 // Tasks returns the tasks that src selects.

@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/planner"
+	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -27,6 +28,7 @@ type cluster struct {
 	controlapi.Backend
 	t      *testing.T
 	client ops.Client
+	keep   bool // deploy without --prune
 	mu     sync.Mutex
 	s      *state.State
 }
@@ -56,6 +58,8 @@ func newCluster(t *testing.T, api grpc.ServiceDesc) *cluster {
 
 func (c *cluster) Linearize(context.Context) error { return nil }
 
+func (c *cluster) Raft() raftnode.Status { return raftnode.Status{} }
+
 func (c *cluster) View() *state.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,7 +82,7 @@ func (c *cluster) apply(cmds ...state.Command) []state.Result {
 	return results
 }
 
-// plan returns the plan of a deploy with --prune. It must change nothing.
+// plan returns the plan of a deploy. It must change nothing.
 func (c *cluster) plan(text string) (*Plan, error) {
 	c.t.Helper()
 	files := composetest.New(c.t.TempDir(), text)
@@ -89,7 +93,7 @@ func (c *cluster) plan(text string) (*Plan, error) {
 		c.t.Fatal(err)
 	}
 	before := c.View()
-	p, err := NewPlan(c.t.Context(), c.client, s, Options{Prune: true, Resolve: ResolveNever})
+	p, err := NewPlan(c.t.Context(), c.client, s, Options{Prune: !c.keep, Resolve: ResolveNever})
 	if c.View() != before {
 		c.t.Error("the plan has changed the cluster")
 	}

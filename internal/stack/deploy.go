@@ -16,7 +16,8 @@ import (
 
 // Progress has the settings of Deploy. All functions must be set, and several goroutines call them.
 type Progress struct {
-	// Detach leaves out all waiting, except for the health or success that depends_on asks for.
+	// Detach leaves out all waiting, except for the health or success that depends_on asks for, and for the end of a
+	// removed service whose volume another one takes over.
 	Detach bool
 	// Verify and Live are as in ops.Waiting.
 	Verify time.Duration
@@ -141,6 +142,11 @@ func (d *deployment) waitsFor(n need) bool {
 
 func (d *deployment) deploy(ctx context.Context, s *service) error {
 	name, changes := s.Spec.Name, s.change().Action != ""
+	for _, h := range s.handovers {
+		if err := d.awaitHandover(ctx, s, h); err != nil {
+			return explained("deploy service "+name, err)
+		}
+	}
 	for _, n := range s.needs {
 		e := d.stored[n.on]
 		if d.waitsFor(n) {

@@ -79,6 +79,9 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 		return p, err
 	}
 	p.planServices(ctx)
+	if err := p.planHandovers(ctx); err != nil {
+		return p, cmp.Or(ctx.Err(), err)
+	}
 	if len(p.refusals) == 0 && ctx.Err() == nil {
 		err = p.check(ctx)
 	}

@@ -22,6 +22,8 @@ type service struct {
 	compose.Service
 	old   *ops.Service // nil if it is new
 	needs []need
+	// handovers must be complete before it is stored.
+	handovers []handover
 }
 
 // need is a service that must be stored before another, and perhaps have converged.
