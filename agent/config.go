@@ -16,6 +16,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
+	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/internal/sealed"
 	"github.com/swarmnet/swarmnet/overlay/kernel"
@@ -65,6 +66,8 @@ type Config struct {
 	// OnRemoved is called each time that the managers report that they have removed this node. It is also called if
 	// another machine uses the node's identity; by is then the address of that machine. It must not block.
 	OnRemoved func(by string)
+	// RemoveVolumes deletes the anonymous volumes of a sandbox of which only the record is left. It may be nil.
+	RemoveVolumes func(context.Context, local.Sandbox) error
 	// Probe sends packets to another node that has asked for that. It may be nil.
 	Probe func(context.Context, *pb.ProbeRequest) (*pb.ProbeAnswer, error)
 	// Checkup observes the node for a manager. It may be nil.

@@ -69,6 +69,11 @@ func (n node) Removed(ctx context.Context, id swarmnet.TaskID) {
 			a.cfg.Logger.Warn("the managers still hold addresses of a sandbox", "sandbox", swarmnet.ShortID(id), "err", err)
 		}
 	}
+	if sb.Removing && (sb.RemoveVolumes || sb.Spec.AutoRemove) && a.cfg.RemoveVolumes != nil {
+		if err := a.cfg.RemoveVolumes(ctx, sb); err != nil {
+			a.cfg.Logger.Warn("cannot delete the volumes of a sandbox", "sandbox", swarmnet.ShortID(id), "err", err)
+		}
+	}
 	if err := a.stepOwn(func(s local.State) local.State { return s.Gone(id) }); err != nil {
 		a.cfg.Logger.Error("a removed sandbox cannot be forgotten", "sandbox", swarmnet.ShortID(id), "err", err)
 	}

@@ -89,11 +89,11 @@ func (a *app) startAttached(ctx context.Context, local pb.LocalClient, ref strin
 }
 
 func (a *app) rmCmd() *cobra.Command {
-	var force bool
+	var force, volumes bool
 	cmd := &cobra.Command{Use: "rm NAME…", Short: "Remove sandboxes of this node", Args: atLeast("NAME"),
-		Long: `Remove sandboxes of this node, with their addresses, names and output.
+		Long: `Remove sandboxes of this node, with their addresses, names and output. Their volumes stay.
 
-Like docker rm, but without --volumes and --link. A service's task is removed with its service.
+Like docker rm, but without --link. A service's task is removed with its service.
 "swarmnet prune" removes all stopped sandboxes.`,
 		Example: "  swarmnet rm db\n  swarmnet rm -f $(swarmnet ps -aq --filter is-task=false)",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -102,12 +102,14 @@ Like docker rm, but without --volumes and --link. A service's task is removed wi
 				return err
 			}
 			return a.eachAtOnce(args, func(ref string) error {
-				_, err := local.RemoveSandbox(cmd.Context(), &pb.RemoveSandboxRequest{Ref: ref, Force: force})
+				req := &pb.RemoveSandboxRequest{Ref: ref, Force: force, Volumes: volumes}
+				_, err := local.RemoveSandbox(cmd.Context(), req)
 				return err
 			})
 		}}
 	cmd.ValidArgsFunction = a.completeSandboxes(0, func(s sandboxInfo) bool { return s.Service == "" && (force || notRunning(s)) })
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "kill running sandboxes first")
+	cmd.Flags().BoolVarP(&volumes, "volumes", "v", false, "also delete the anonymous volumes created for them")
 	return cmd
 }
 

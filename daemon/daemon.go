@@ -91,6 +91,7 @@ func Run(ctx context.Context, cfg Config) error {
 		l.Close()
 		return err
 	}
+	d.nameAllVolumes(ctx)
 	rec, ok, err := loadRecord(cfg.DataDir)
 	if err != nil {
 		l.Close()

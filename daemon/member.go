@@ -148,7 +148,8 @@ func (m *member) agentConfig() agent.Config {
 		Checkup:     m.d.answerCheckup,
 		Local:       m.d.local,
 
-		WhyNoSession: m.whyNoSession,
+		RemoveVolumes: m.d.removeAnonymous,
+		WhyNoSession:  m.whyNoSession,
 	}
 }
 

@@ -38,6 +38,7 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	if spec.Name == "" {
 		spec.Name = s.d.local.Read().ChooseName(id)
 	}
+	spec.Task.Mounts = s.d.containers.NameVolumes(ctx, id, spec.Task)
 	if st := s.d.local.Read(); s.d.current() != nil { // before any request to the managers
 		if _, _, err := st.CreateSandbox(id, withoutForeign(st, spec), env); err != nil {
 			return nil, refusal(err)
@@ -59,13 +60,15 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 		}
 		return nil, refusal(err)
 	}
-	if req.GetStart() {
-		if err := s.start(ctx, string(id)); err != nil {
-			if undo := s.removeNow(context.WithoutCancel(ctx), a, string(id)); undo != nil {
-				s.d.log.Warn("a sandbox that did not start is still there", "sandbox", spec.Name, "err", undo)
-			}
-			return nil, err
+	err = imageError(s.d.containers.CreateAnonymous(id, spec.Task.Mounts))
+	if err == nil && req.GetStart() {
+		err = s.start(ctx, string(id))
+	}
+	if err != nil {
+		if undo := s.removeNow(context.WithoutCancel(ctx), a, string(id), true); undo != nil {
+			s.d.log.Warn("a sandbox that did not start is still there", "sandbox", spec.Name, "err", undo)
 		}
+		return nil, err
 	}
 	return s.get(ctx, string(id))
 }
@@ -266,15 +269,25 @@ func (s *localServer) RemoveSandbox(ctx context.Context, req *pb.RemoveSandboxRe
 			return nil, refusal(err)
 		}
 	}
-	return &pb.RemoveSandboxResponse{}, s.removeNow(ctx, a, req.GetRef())
+	if sb, err := s.d.local.Read().Sandbox(req.GetRef()); err == nil && !req.GetVolumes() && !sb.Spec.AutoRemove {
+		if err := s.d.nameVolumes(ctx, sb); err != nil {
+			return nil, status.Errorf(codes.FailedPrecondition,
+				"cannot keep the volumes of %s: %v: `swarmnet rm -f -v %[1]s` deletes them", sb.Spec.Name, err)
+		}
+	}
+	return &pb.RemoveSandboxResponse{}, s.removeNow(ctx, a, req.GetRef(), req.GetVolumes())
 }
 
-// removeNow removes a sandbox and returns when nothing of it is left.
-func (s *localServer) removeNow(ctx context.Context, a *agent.Agent, ref string) error {
+// removeNow removes a sandbox and returns when nothing of it is left. Its anonymous volumes go if volumes is set.
+func (s *localServer) removeNow(ctx context.Context, a *agent.Agent, ref string, volumes bool) error {
 	s.drain(ctx, ref)
 	var sb local.Sandbox
 	_, err := s.step(ctx, func(st local.State) (next local.State, err error) {
-		next, sb, err = st.RemoveSandbox(ref, true)
+		remove := st.RemoveSandbox
+		if volumes {
+			remove = st.RemoveWithVolumes
+		}
+		next, sb, err = remove(ref, true)
 		return next, err
 	})
 	if err != nil {

@@ -65,7 +65,7 @@ func (p page) volumesAreFilled(in string) {
 
 	with := p.load("volume:1", map[string]any{"Volumes": setOf("/data"), "User": "web"}, seeded...)
 	p.types("n1", "run --name v --read-only -v /tmp"+with+"sh -c 'echo a >>/data/seed; touch /tmp/b; cat /data/seed'")
-	p.gives("start -a v && swarmnet rm v", "seed a a v")
+	p.gives("start -a v && swarmnet rm -v v", "seed a a v")
 	p.gives("volume rm empty bare && swarmnet volume ls -q", "empty bare")
 	p.awaitNoFilesOfTasks()
 }

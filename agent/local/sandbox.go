@@ -144,6 +144,26 @@ func (s State) RemoveSandbox(ref string, force bool) (State, Sandbox, error) {
 	return s.withSandbox(sb), sb, nil
 }
 
+// RemoveWithVolumes is like RemoveSandbox, and marks the sandbox's anonymous volumes for deletion.
+func (s State) RemoveWithVolumes(ref string, force bool) (State, Sandbox, error) {
+	s, sb, err := s.RemoveSandbox(ref, force)
+	if err != nil {
+		return s, sb, err
+	}
+	sb.RemoveVolumes = true
+	return s.withSandbox(sb), sb, nil
+}
+
+// WithMounts replaces the mounts of a sandbox, if it exists. A running process keeps those that it has.
+func (s State) WithMounts(id swarmnet.TaskID, mounts []swarmnet.Mount) State {
+	sb, ok := s.Sandboxes[id]
+	if !ok {
+		return s
+	}
+	sb.Spec.Task.Mounts = mounts
+	return s.withSandbox(sb)
+}
+
 // sharers returns the names of the active sandboxes that use another sandbox's stack.
 func (s State) sharers(owner swarmnet.TaskID) []string {
 	var out []string

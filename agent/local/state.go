@@ -66,6 +66,8 @@ type Sandbox struct {
 	Draining bool `json:",omitempty"`
 	// Removing means that the sandbox is being removed.
 	Removing bool `json:",omitempty"`
+	// RemoveVolumes means that its removal also deletes its anonymous volumes.
+	RemoveVolumes bool `json:",omitempty"`
 	// Unmounted means that the namespace of an adopted sandbox does not have the sandbox's name yet.
 	Unmounted bool `json:",omitempty"`
 }

@@ -19,8 +19,12 @@ func Container(s swarmnet.Sandbox, bound []swarmnet.PortSpec, networks Networks)
 		"NetworkSettings": networkSettings(s.Endpoints, bound, networks),
 		"Config":          config(s),
 		"Mounts": each(t.Mounts, func(m swarmnet.Mount) Object {
+			name := ""
+			if m.Type == swarmnet.MountVolume {
+				name = m.Source
+			}
 			return Object{
-				"Type": m.Type, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly,
+				"Type": m.Type, "Name": name, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly,
 				"Propagation": m.Propagation,
 			}
 		}),

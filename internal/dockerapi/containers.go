@@ -162,7 +162,8 @@ func (c *call) removeContainer(api nodeAPI, b box) error {
 	if c.flag("link") {
 		return invalid("swarmnet has no links")
 	}
-	_, err := api.RemoveSandbox(c.ctx, &pb.RemoveSandboxRequest{Ref: string(b.ID), Force: c.flag("force")})
+	req := &pb.RemoveSandboxRequest{Ref: string(b.ID), Force: c.flag("force"), Volumes: c.flag("v")}
+	_, err := api.RemoveSandbox(c.ctx, req)
 	if status.Code(err) == codes.FailedPrecondition && b.active() && b.Service == "" && b.Adoption == nil {
 		return fail(http.StatusConflict, "cannot remove container %q: container is running: stop it, or force it",
 			"/"+b.Spec.Name)
@@ -186,6 +187,9 @@ func (c *call) pruneContainers(api nodeAPI) error {
 		return err
 	}
 	view, err := c.viewOf(api, all...)
+	if len(f["label!"]) > 0 { // the label of an image may protect a container
+		err = cmp.Or(err, view.imagesErr)
+	}
 	if err != nil {
 		return err
 	}

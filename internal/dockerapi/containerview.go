@@ -23,10 +23,11 @@ import (
 
 // boxView has the objects that the descriptions of containers refer to.
 type boxView struct {
-	node     string
-	images   imageSet
-	networks map[swarmnet.NetworkID]swarmnet.Network
-	volumes  map[string]string // their directories
+	node      string
+	images    imageSet
+	imagesErr error
+	networks  map[swarmnet.NetworkID]swarmnet.Network
+	volumes   map[string]string // their directories
 }
 
 // viewOf reads what some containers refer to. They are also shown while containerd or the managers are away.
@@ -43,7 +44,7 @@ func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
 		}
 	}
 	if images {
-		v.images, _ = c.images(api)
+		v.images, v.imagesErr = c.images(api)
 	}
 	if volumes {
 		list, _ := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})

@@ -171,5 +171,7 @@ func (c *call) inspectImage(api nodeAPI) error {
 	return c.reply(http.StatusOK, struct {
 		image.InspectResponse
 		Config container.Config // up to API 1.47, it has the type of a container's
-	}{out, im.config()})
+		// Compose 1 reads the volumes from this field when it recreates a container.
+		ContainerConfig container.Config
+	}{out, im.config(), im.config()})
 }

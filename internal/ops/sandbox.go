@@ -89,9 +89,10 @@ func StartSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.Sandb
 	return SandboxFrom(m)
 }
 
-// RemoveSandbox removes a sandbox by force, even if ctx has ended.
+// RemoveSandbox removes a sandbox with its anonymous volumes by force, even if ctx has ended.
 func RemoveSandbox(ctx context.Context, local pb.LocalClient, id swarmnet.TaskID) error {
-	_, err := local.RemoveSandbox(context.WithoutCancel(ctx), &pb.RemoveSandboxRequest{Ref: string(id), Force: true})
+	req := &pb.RemoveSandboxRequest{Ref: string(id), Force: true, Volumes: true}
+	_, err := local.RemoveSandbox(context.WithoutCancel(ctx), req)
 	return err
 }
 

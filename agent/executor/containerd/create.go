@@ -46,6 +46,15 @@ func (c *client) baseOf(ctx context.Context, id string) (b base, exists bool, er
 	return b, true, err
 }
 
+// baseFor is like baseOf, but returns the base for the image if the container does not exist.
+func (c *client) baseFor(ctx context.Context, id, image string) (b base, exists bool, err error) {
+	b, exists, err = c.baseOf(ctx, id)
+	if err == nil && !exists {
+		b, err = c.newBase(ctx, image)
+	}
+	return b, exists, err
+}
+
 // newBase returns the base for an image that has been fetched.
 func (c *client) newBase(ctx context.Context, image string) (base, error) {
 	ref, err := swarmnet.ParseImage(image)
@@ -71,10 +80,7 @@ func (c *client) newBase(ctx context.Context, image string) (base, error) {
 // prepare creates the container's record and files, or takes over those of an earlier run. It returns the mounts of the
 // files. The record comes first, because containerd collects files without one.
 func (k *Container) prepare(ctx context.Context, c *client, s Spec) ([]*types.Mount, error) {
-	b, existed, err := c.baseOf(ctx, k.id)
-	if err == nil && !existed {
-		b, err = c.newBase(ctx, s.Task.Container.Image)
-	}
+	b, existed, err := c.baseFor(ctx, k.id, s.Task.Container.Image)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -82,7 +83,7 @@ func isEmpty(dir string) bool {
 func (cfg Config) CreateVolume(name string, o swarmnet.VolumeOptions) error {
 	return cfg.withScratch(func(string) error {
 		if !exists(cfg.VolumePath(name)) {
-			return cfg.putVolume(name, o)
+			return cfg.putVolume(name, o, "")
 		}
 		has, err := cfg.VolumeOptions(name)
 		if err == nil && o.Device != "" && !sameDevice(has, o) {
@@ -96,8 +97,9 @@ func sameDevice(a, b swarmnet.VolumeOptions) bool {
 	return a.Type == b.Type && a.Device == b.Device && a.Options == b.Options
 }
 
-// putVolume stores the settings of a volume, and then makes its directory. The caller has locked the volumes.
-func (cfg Config) putVolume(name string, o swarmnet.VolumeOptions) (err error) {
+// putVolume stores the settings of a volume, and then makes its directory. If the directory from exists, that is moved
+// instead. The caller has locked the volumes.
+func (cfg Config) putVolume(name string, o swarmnet.VolumeOptions, from string) (err error) {
 	if o.Device == "" && len(o.Labels) == 0 {
 		err = os.RemoveAll(cfg.optionsFile(name))
 	} else {
@@ -106,6 +108,9 @@ func (cfg Config) putVolume(name string, o swarmnet.VolumeOptions) (err error) {
 	}
 	if err != nil || exists(cfg.VolumePath(name)) {
 		return err
+	}
+	if exists(from) {
+		return os.Rename(from, cfg.VolumePath(name))
 	}
 	return mkdirForAll(cfg.VolumePath(name))
 }
@@ -121,8 +126,9 @@ func mkdirForAll(path string) error {
 // ensureVolume makes sure that the volume of a task's mount exists, and returns its directory. The mount's device takes
 // the place of the volume's, so that a new server or password rolls out. It never hides files of the node.
 func (cfg Config) ensureVolume(id swarmnet.TaskID, m swarmnet.Mount) (dir string, err error) {
+	unnamed := filepath.Join(cfg.TaskDir(id), hashed(m.Target))
 	if m.Unnamed() {
-		dir = filepath.Join(cfg.TaskDir(id), hashed(m.Target))
+		dir = unnamed
 		if err = os.MkdirAll(cfg.TaskDir(id), 0o700); err == nil && !exists(dir) {
 			err = mkdirForAll(dir)
 		}
@@ -131,6 +137,11 @@ func (cfg Config) ensureVolume(id swarmnet.TaskID, m swarmnet.Mount) (dir string
 	var want swarmnet.VolumeOptions
 	if m.Volume != nil {
 		want = *m.Volume
+	}
+	if OwnsVolume(id, m) {
+		labels := map[string]string{anonymousLabel: ""}
+		maps.Copy(labels, want.Labels)
+		want.Labels = labels
 	}
 	if dir = cfg.VolumePath(m.Source); want.Device == "" && exists(dir) {
 		return dir, nil
@@ -144,7 +155,7 @@ func (cfg Config) ensureVolume(id swarmnet.TaskID, m swarmnet.Mount) (dir string
 			return fmt.Errorf("it has files on this node, which %s would hide: remove it, or choose another name",
 				want.Device)
 		}
-		return cfg.putVolume(m.Source, want)
+		return cfg.putVolume(m.Source, want, unnamed)
 	})
 }
 

@@ -2102,7 +2102,9 @@ type RemoveSandboxRequest struct {
 	// Reference to the sandbox.
 	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	// Remove the sandbox even if it runs, or if another sandbox uses its network stack.
-	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// Also delete the anonymous volumes that were created for it, unless something else uses them.
+	Volumes       bool `protobuf:"varint,3,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2147,6 +2149,13 @@ func (x *RemoveSandboxRequest) GetRef() string {
 func (x *RemoveSandboxRequest) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *RemoveSandboxRequest) GetVolumes() bool {
+	if x != nil {
+		return x.Volumes
 	}
 	return false
 }
@@ -3352,10 +3361,11 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\astarted\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12+\n" +
 	"\x03cpu\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03cpu\x12\x16\n" +
 	"\x06memory\x18\x06 \x01(\x04R\x06memory\x12\x1e\n" +
-	"\acommand\x18\a \x01(\tB\x04ص\x18\x01R\acommand\">\n" +
+	"\acommand\x18\a \x01(\tB\x04ص\x18\x01R\acommand\"X\n" +
 	"\x14RemoveSandboxRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x17\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x18\n" +
+	"\avolumes\x18\x03 \x01(\bR\avolumes\"\x17\n" +
 	"\x15RemoveSandboxResponse\"q\n" +
 	"\x15ConnectNetworkRequest\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12>\n" +

@@ -1,0 +1,59 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/agent/local"
+)
+
+// nameVolumes turns the unnamed volumes of a container into anonymous ones, which outlive it. A container has unnamed
+// volumes if an older release created it, or if its image arrived after its creation.
+func (d *daemon) nameVolumes(ctx context.Context, sb local.Sandbox) error {
+	if sb.Removing || sb.Spec.Task.Container == nil {
+		return nil
+	}
+	mounts := d.containers.NameVolumes(ctx, sb.ID, sb.Spec.Task)
+	// The names are stored first. After a crash, the container's next start then moves the files.
+	if !slices.Equal(mounts, sb.Spec.Task.Mounts) {
+		store := func(st local.State) (local.State, error) { return st.WithMounts(sb.ID, mounts), nil }
+		if _, err := d.local.StepFrom("", store); err != nil {
+			return err
+		}
+	}
+	return d.containers.CreateAnonymous(sb.ID, mounts)
+}
+
+// nameAllVolumes runs before the agent starts containers. It does not wait long for containerd, because the next start
+// of the daemon, or a container's removal, does the rest.
+func (d *daemon) nameAllVolumes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstLookTimeout)
+	defer cancel()
+	if d.containers.Version() == "" {
+		cancel()
+	}
+	for _, sb := range d.local.Read().Sandboxes {
+		if err := d.nameVolumes(ctx, sb); err != nil {
+			d.log.Warn("cannot name the volumes of a sandbox", "sandbox", sb.Spec.Name, "err", err)
+		}
+	}
+}
+
+// removeAnonymous deletes the anonymous volumes of a removed container, except for those that others use.
+func (d *daemon) removeAnonymous(ctx context.Context, sb local.Sandbox) error {
+	for _, m := range sb.Spec.Task.Mounts {
+		if !containerd.OwnsVolume(sb.ID, m) {
+			continue
+		}
+		users, err := imagesServer{d: d}.volumeUsers(ctx)
+		if err == nil && !slices.ContainsFunc(users[m.Source], func(name string) bool { return name != sb.Spec.Name }) {
+			err = d.containers.RemoveVolume(m.Source)
+		}
+		if err != nil && !errors.Is(err, containerd.ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}
