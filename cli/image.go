@@ -262,6 +262,9 @@ The daemon does this by itself for images that only tasks have pulled.`,
 				if err != nil || t.IsZero() {
 					return cmp.Or(err, usagef("--filter %q: until=TIME is wanted", f))
 				}
+				if f != filters[0] {
+					return usagef("--filter %q: until takes only one value", f)
+				}
 				req.Until = timestamppb.New(t)
 			}
 			images, err := a.images(cmd.Context())

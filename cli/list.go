@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // column is a column of a table: its heading and the field of the row. --format json prints the same fields, and
@@ -147,7 +149,7 @@ func sortedKeys[V any](m map[string]V) []string {
 	return keys
 }
 
-// parseFilters parses KEY=VALUE filters. An object must match every key, and at least one value of each key.
+// parseFilters parses KEY=VALUE filters. An object must match every key, as in ops.MatchFilter.
 func parseFilters[T any](args []string, known map[string]filterFunc[T]) (func(T) bool, error) {
 	values := map[string][]string{}
 	for _, arg := range args {
@@ -158,11 +160,14 @@ func parseFilters[T any](args []string, known map[string]filterFunc[T]) (func(T)
 		if _, ok := known[k]; !ok {
 			return nil, usagef("--filter %q: there is no key %q; one of %s is wanted", arg, k, strings.Join(sortedKeys(known), ", "))
 		}
+		if single := k == "until" || k == "dangling"; single && len(values[k]) > 0 && values[k][0] != v {
+			return nil, usagef("--filter %q: %s takes only one value", arg, k)
+		}
 		values[k] = append(values[k], v)
 	}
 	return func(obj T) bool {
 		for k, vs := range values {
-			if !slices.ContainsFunc(vs, func(v string) bool { return known[k](obj, v) }) {
+			if !ops.MatchFilter(k, vs, func(v string) bool { return known[k](obj, v) }) {
 				return false
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -227,10 +228,8 @@ networks stay. A stopped sandbox still uses its networks.
 
 Like docker network prune. If there is no terminal for the confirmation, --force is needed.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			pass, err := parseFilters(filters, map[string]filterFunc[network]{
-				"label":  func(n network, v string) bool { return hasLabel(n.Spec.Labels, v) },
-				"label!": func(n network, v string) bool { return !hasLabel(n.Spec.Labels, v) },
-			})
+			pass, err := pruneFilters(filters, a.now(), func(n network) map[string]string { return n.Spec.Labels },
+				func(n network) time.Time { return n.Meta.CreatedAt })
 			if err != nil {
 				return err
 			}
@@ -246,7 +245,7 @@ Like docker network prune. If there is no terminal for the confirmation, --force
 			return a.prune(cmd.Context(), set, pass)
 		}}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
-	cmd.Flags().StringArrayVar(&filters, "filter", nil, "remove only matches of label=KEY[=VALUE] or label!=KEY[=VALUE]")
+	a.addPruneFilters(cmd, &filters)
 	return cmd
 }
 

@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,24 +22,15 @@ func (a *app) pruneCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "prune", Short: "Remove all stopped sandboxes of this node", Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		Long: `Remove all stopped sandboxes of this node, with their addresses, names and output, and list them.
 Services' tasks stay, and so do sandboxes that the restart policy is about to start.
+With several label filters, a sandbox must have all labels to go; with several label!, all to stay.
 
 Like docker container prune. If there is no terminal for the confirmation, --force is needed.
 "swarmnet network prune" removes networks.`,
 		Example: "  swarmnet prune --force\n  swarmnet prune --filter until=24h --filter label!=keep",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, f := range filters {
-				if _, err := until(f, a.now()); err != nil {
-					return err
-				}
-			}
-			pass, err := parseFilters(filters, map[string]filterFunc[sandboxInfo]{
-				"label":  func(s sandboxInfo, v string) bool { return hasLabel(s.Spec.Task.Labels, v) },
-				"label!": func(s sandboxInfo, v string) bool { return !hasLabel(s.Spec.Task.Labels, v) },
-				"until": func(s sandboxInfo, v string) bool {
-					t, err := parse.Moment("filter until", v, a.now())
-					return err == nil && s.Meta.CreatedAt.Before(t)
-				},
-			})
+			labels := a.labelReader(cmd.Context())
+			pass, err := pruneFilters(filters, a.now(), labels.of,
+				func(s sandboxInfo) time.Time { return s.Meta.CreatedAt })
 			if err != nil {
 				return err
 			}
@@ -45,12 +39,40 @@ Like docker container prune. If there is no terminal for the confirmation, --for
 					return err
 				}
 			}
-			return a.pruneSandboxes(cmd.Context(), pass)
+			if !slices.ContainsFunc(filters, func(f string) bool { return strings.HasPrefix(f, "label!=") }) {
+				return a.pruneSandboxes(cmd.Context(), pass)
+			}
+			// The label of an image may protect a container, so nothing goes once the images cannot be read.
+			err = a.pruneSandboxes(cmd.Context(), func(s sandboxInfo) bool { return pass(s) && labels.err == nil })
+			return cmp.Or(err, labels.err)
 		}}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
-	cmd.Flags().StringArrayVar(&filters, "filter", nil, "remove only matches of label=KEY[=VALUE], label!=KEY[=VALUE] or until=TIME (created before it)")
-	a.mustCompleteFlag(cmd, "filter", completeKeys("label=", "label!=", "until="))
+	a.addPruneFilters(cmd, &filters)
 	return cmd
+}
+
+func (a *app) addPruneFilters(cmd *cobra.Command, filters *[]string) {
+	cmd.Flags().StringArrayVar(filters, "filter", nil,
+		"remove only matches of label=KEY[=VALUE], label!=KEY[=VALUE] or until=TIME (created before it)")
+	a.mustCompleteFlag(cmd, "filter", completeKeys("label=", "label!=", "until="))
+}
+
+// pruneFilters parses the filters of addPruneFilters.
+func pruneFilters[T any](filters []string, now time.Time, labels func(T) map[string]string, created func(T) time.Time,
+) (func(T) bool, error) {
+	var limit time.Time
+	for _, f := range filters {
+		t, err := until(f, now)
+		if err != nil {
+			return nil, err
+		}
+		limit = cmp.Or(t, limit)
+	}
+	return parseFilters(filters, map[string]filterFunc[T]{
+		"label":  func(obj T, v string) bool { return hasLabel(labels(obj), v) },
+		"label!": func(obj T, v string) bool { return !hasLabel(labels(obj), v) },
+		"until":  func(obj T, _ string) bool { return created(obj).Before(limit) },
+	})
 }
 
 // until parses the value of an until filter. For other filters it returns the zero time.

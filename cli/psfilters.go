@@ -2,12 +2,16 @@ package cli
 
 import (
 	"context"
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // namePatterns are the regular expressions of name filters, by their text.
@@ -28,6 +32,7 @@ func parseNamePatterns(filters []string) (out namePatterns, err error) {
 // psFilters has the parsed values of the filters of ps.
 type psFilters struct {
 	names   namePatterns
+	labels  *labelReader
 	created map[string]time.Time // of the sandboxes that since and before name
 	stopped bool                 // a filter for a state includes stopped sandboxes, as in Docker
 }
@@ -36,7 +41,7 @@ func (f *psFilters) parse(ctx context.Context, a *app, filters []string) (err er
 	if f.names, err = parseNamePatterns(filters); err != nil {
 		return err
 	}
-	f.created = map[string]time.Time{}
+	f.created, f.labels = map[string]time.Time{}, a.labelReader(ctx)
 	for _, filter := range filters {
 		switch key, v, ok := strings.Cut(filter, "="); {
 		case !ok: // parseFilters refuses it
@@ -61,7 +66,7 @@ func (f *psFilters) parse(ctx context.Context, a *app, filters []string) (err er
 // funcs returns the filters by key. They may be called after parse.
 func (f *psFilters) funcs() map[string]filterFunc[listed] {
 	out := map[string]filterFunc[listed]{
-		"label": func(l listed, v string) bool { return hasLabel(l.Spec.Task.Labels, v) },
+		"label": func(l listed, v string) bool { return hasLabel(f.labels.of(l.sandboxInfo), v) },
 	}
 	for _, key := range ops.SandboxFilterKeys() {
 		out[key] = func(l listed, v string) bool {
@@ -69,4 +74,29 @@ func (f *psFilters) funcs() map[string]filterFunc[listed] {
 		}
 	}
 	return out
+}
+
+// labelReader gives filters the labels of sandboxes. As in Docker, a container also has those of its image.
+type labelReader struct {
+	images func() ([]*pb.Image, error)
+	err    error // set if the labels of an image were needed, and could not be read
+}
+
+func (a *app) labelReader(ctx context.Context) *labelReader {
+	return &labelReader{images: sync.OnceValues(func() ([]*pb.Image, error) { return a.listImages(ctx, false) })}
+}
+
+func (r *labelReader) of(s sandboxInfo) map[string]string {
+	labels := map[string]string{}
+	if ref, err := swarmnet.ParseImage(s.Spec.Task.Image()); err == nil {
+		var images []*pb.Image
+		images, r.err = r.images()
+		for _, m := range images {
+			if m.GetDigest() == ref.Digest || imageName(m) == ref.String() {
+				maps.Copy(labels, m.GetConfig().GetLabels())
+			}
+		}
+	}
+	maps.Copy(labels, s.Spec.Task.Labels)
+	return labels
 }

@@ -140,7 +140,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			"id":            func(t taskInfo, v string) bool { return strings.HasPrefix(string(t.ID), v) },
 			"name":          func(t taskInfo, v string) bool { return strings.HasPrefix(t.Name(), v) },
 			"node":          func(t taskInfo, v string) bool { return t.nodeName == v || string(t.Node) == v },
-			"desired-state": func(t taskInfo, v string) bool { return t.Desired.String() == v || v == "accepted" },
+			"desired-state": func(t taskInfo, v string) bool { return t.Desired.String() == v },
 		},
 	})
 	cmd.Flags().BoolVar(&noResolve, "no-resolve", false, "show the ids of services and nodes, not their names")

@@ -62,7 +62,7 @@ func (d dockerNode) runs() {
 
 func (d dockerNode) life() {
 	d.says(`docker run -d --init --name c -l a=b -p 8000:80 -m 64m $I sh -c 'echo up; exec sleep 1d' >/dev/null
-		docker ps -f label=a=b -f publish=8000 --format '{{.Names}} {{.State}} {{.Ports}} {{.Networks}}'
+		docker ps -f label=a=b -f publish=7999-8001 --format '{{.Names}} {{.State}} {{.Ports}} {{.Networks}}'
 		docker ps -q -f label=a=b -f label=c`, "c running 0.0.0.0:8000->80/tcp bridge")
 	d.tells("docker create --name c $I; docker rm c", `The container name "/c" is already in use`, "is running")
 	d.tells("docker run --rm -d -p 8000:80 $I", "8000") // the client waits for the removal
@@ -86,6 +86,8 @@ func (d dockerNode) life() {
 		curl -s -XPOST --unix-socket /run/swarmnet/docker.sock 'http://d/containers/d/stop?signal=KILL'
 		docker ps -a -f exited=137 --format '{{.Names}}'`, "d d")
 	d.says("docker container prune -f --filter label=other; docker ps -aq | wc -l", "Total reclaimed space: 0B 1")
+	d.tells("docker network ls -f dangling=maybe; docker network ls -f type=x; docker image prune -f --filter until=",
+		"filter 'dangling'", "filter 'type'", "filter 'until'")
 	d.tells("docker container prune -f", "Deleted Containers")
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 func (c *call) listContainers(api nodeAPI) error {
-	f, err := c.filters(append(ops.SandboxFilterKeys(), "label", "volume")...)
+	f, err := c.filters(append(ops.SandboxFilterKeys(), "label")...)
 	if err != nil {
 		return err
 	}
@@ -92,17 +92,13 @@ func (c *call) parseBoxFilters(api nodeAPI, f filters) (out ops.SandboxFilters, 
 func (f filters) matchBox(parsed ops.SandboxFilters, b box, s container.Summary) bool {
 	networks := slices.Collect(maps.Keys(s.NetworkSettings.Networks))
 	for _, key := range ops.SandboxFilterKeys() {
-		if !f.any(key, func(v string) bool {
+		if !ops.MatchFilter(key, f[key], func(v string) bool {
 			return parsed.Match(b.Sandbox, networks, key, v) || key == "ancestor" && beginsDigest(s.ImageID, v)
 		}) {
 			return false
 		}
 	}
-	var mounted []string
-	for _, m := range s.Mounts {
-		mounted = append(mounted, cmp.Or(m.Name, m.Source), m.Destination)
-	}
-	return f.labels("label", s.Labels) && f.is("volume", mounted...)
+	return f.labels("label", s.Labels)
 }
 
 func (v boxView) summary(b box, now time.Time) container.Summary {

@@ -50,6 +50,11 @@ func (f filters) any(key string, match func(value string) bool) bool {
 	return len(f[key]) == 0 || slices.ContainsFunc(f[key], match)
 }
 
+// all reports whether each value of a key matches.
+func (f filters) all(key string, match func(value string) bool) bool {
+	return !slices.ContainsFunc(f[key], func(v string) bool { return !match(v) })
+}
+
 // is reports whether a key is absent, or has one of the texts.
 func (f filters) is(key string, texts ...string) bool {
 	return f.any(key, func(v string) bool { return slices.Contains(texts, v) })
@@ -62,10 +67,10 @@ func (f filters) begins(key, text string) bool {
 
 // labels reports whether the labels have all values of a key, which are NAME or NAME=VALUE.
 func (f filters) labels(key string, labels map[string]string) bool {
-	return !slices.ContainsFunc(f[key], func(v string) bool {
+	return f.all(key, func(v string) bool {
 		name, want, withValue := strings.Cut(v, "=")
 		got, ok := labels[name]
-		return !ok || withValue && got != want
+		return ok && (!withValue || got == want)
 	})
 }
 
@@ -82,7 +87,7 @@ func (f filters) until(now time.Time) (time.Time, error) {
 		return now, nil
 	}
 	t, err := parse.Moment("until", f["until"][0], now)
-	if err != nil || len(f["until"]) > 1 {
+	if err != nil || t.IsZero() || len(f["until"]) > 1 {
 		return t, invalid("invalid filter 'until': one time or age is wanted, such as 24h")
 	}
 	return t, nil

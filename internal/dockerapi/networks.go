@@ -56,6 +56,12 @@ func (c *call) listNetworks() error {
 	if err != nil {
 		return err
 	}
+	if _, err := f.truth("dangling", false); err != nil {
+		return err
+	}
+	if !f.all("type", func(v string) bool { return v == "builtin" || v == "custom" }) {
+		return invalid("invalid filter 'type': builtin or custom is wanted")
+	}
 	conn, err := c.conn()
 	if err != nil {
 		return err
@@ -247,8 +253,7 @@ func (c *call) pruneNetworks() error {
 	}
 	var report network.PruneReport
 	for _, n := range set.All {
-		spared := len(f["label!"]) > 0 && f.labels("label!", n.Spec.Labels)
-		if n.Used || builtIn(n) || spared || !f.labels("label", n.Spec.Labels) || n.Meta.CreatedAt.After(until) {
+		if n.Used || builtIn(n) || !f.prunable(n.Spec.Labels) || n.Meta.CreatedAt.After(until) {
 			continue
 		}
 		switch err := c.ops.RemoveNetwork(c.ctx, n); {

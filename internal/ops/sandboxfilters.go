@@ -14,7 +14,7 @@ import (
 
 // SandboxFilterKeys returns the keys that SandboxFilters.Match knows.
 func SandboxFilterKeys() []string {
-	return strings.Fields("ancestor before exited expose health id is-task name network publish since status")
+	return strings.Fields("ancestor before exited expose health id is-task name network publish since status volume")
 }
 
 // SandboxFilters has the parsed values of the filters of ps, by their text.
@@ -47,16 +47,24 @@ func (f SandboxFilters) Match(s Sandbox, networks []string, key, v string) bool 
 			return v != "" && strings.HasPrefix(string(e.Network), v)
 		})
 	case "publish", "expose":
-		number, proto, _ := strings.Cut(v, "/")
-		return slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool {
+		numbers, proto, _ := strings.Cut(v, "/")
+		first, last, _ := strings.Cut(numbers, "-")
+		from, err := strconv.Atoi(first)
+		to, _ := strconv.Atoi(cmp.Or(last, first))
+		return err == nil && slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool {
 			if key == "expose" {
 				p.Published = p.Target
 			}
-			return strconv.Itoa(int(p.Published)) == number && p.Protocol.String() == cmp.Or(proto, "tcp")
+			return from <= int(p.Published) && int(p.Published) <= to && p.Protocol.String() == cmp.Or(proto, "tcp")
+		})
+	case "volume":
+		return v != "" && slices.ContainsFunc(t.Mounts, func(m swarmnet.Mount) bool {
+			return v == m.Source || v == m.Target
 		})
 	case "ancestor":
 		if has, err := swarmnet.ParseImage(t.Image()); err == nil {
-			return v == has.Repository() || v == has.Short() || v == has.String()
+			want, err := swarmnet.ParseImage(v) // without a tag, it means latest
+			return err == nil && (want.Key() == has.Key() || want.String() == has.Short())
 		}
 		return len(t.Command) > 0 && (t.Command[0] == v || path.Base(t.Command[0]) == v)
 	}
