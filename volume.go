@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// AnonymousVolumeLabel marks a volume whose name was generated.
+const AnonymousVolumeLabel = "com.docker.volume.anonymous"
+
 // VolumeReport is a node's report about one of its volumes.
 type VolumeReport struct {
 	Name    string

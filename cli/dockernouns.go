@@ -51,8 +51,6 @@ func dockerHint(cmd *cobra.Command, word string) string {
 		return "use `swarmnet kill -s STOP`"
 	case "unpause", "container unpause":
 		return "use `swarmnet kill -s CONT`"
-	case "volume prune":
-		return "`swarmnet volume ls -q -f dangling=true` lists the unused ones for `swarmnet volume rm`"
 	}
 	return ""
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -22,7 +23,7 @@ share of NFS or CIFS. The first container that mounts it creates it. An empty on
 files at that place.`,
 		Example: "  swarmnet run -d --image redis -v cache:/data\n  swarmnet volume ls",
 	})
-	cmd.AddCommand(a.volumeCreateCmd(), a.volumeLsCmd(), a.volumeInspectCmd(), a.volumeRmCmd())
+	cmd.AddCommand(a.volumeCreateCmd(), a.volumeLsCmd(), a.volumeInspectCmd(), a.volumeRmCmd(), a.volumePruneCmd())
 	return cmd
 }
 
@@ -94,5 +95,46 @@ if that service is scaled to 0 or waits for this node.`,
 			})
 		}}
 	cmd.Flags().BoolVar(&force, "force", false, "delete the data even if a service needs it")
+	return cmd
+}
+
+func (a *app) volumePruneCmd() *cobra.Command {
+	var (
+		all, force bool
+		filters    []string
+	)
+	cmd := &cobra.Command{Use: "prune", Short: "Delete the unused volumes of this node", Args: exactly(),
+		Long: `Delete the anonymous volumes of this node that no sandbox mounts and no service needs, and list them.
+With --all, also delete such volumes that have a name. While no manager answers, only empty ones go.
+Like docker volume prune. If there is no terminal for the confirmation, --force is needed.`,
+		Example:           "  swarmnet volume prune --force\n  swarmnet volume prune -af --filter label=env=test",
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			pass, err := parseFilters(filters, map[string]filterFunc[map[string]string]{
+				"label":  hasLabel,
+				"label!": func(labels map[string]string, v string) bool { return !hasLabel(labels, v) },
+			})
+			if err == nil && !force {
+				which := map[bool]string{false: "anonymous volumes", true: "volumes"}[all]
+				err = a.confirm("this deletes the unused " + which + " of this node with their data")
+			}
+			if err != nil {
+				return err
+			}
+			images, err := a.images(cmd.Context())
+			if err != nil {
+				return err
+			}
+			deleted, err := ops.PruneVolumes(cmd.Context(), images, all, pass)
+			if deleted != nil {
+				fmt.Fprintf(a.stdout, "Deleted Volumes:\n%s\n", strings.Join(deleted, "\n"))
+			}
+			return err
+		}}
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "also delete volumes that have a name")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
+	cmd.Flags().StringArrayVar(&filters, "filter", nil,
+		"delete only matches of label=KEY[=VALUE] or label!=KEY[=VALUE]")
+	a.mustCompleteFlag(cmd, "filter", completeKeys("label=", "label!="))
 	return cmd
 }

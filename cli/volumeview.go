@@ -183,7 +183,8 @@ func (a *app) volumeInspectCmd() *cobra.Command {
 		}
 		return info, nil
 	}
-	cmd = inspectCmd(a, "VOLUME", "Show all fields of volumes", completeListed(a.listVolumes, (*pb.Volume).GetName), get)
+	cmd = inspectCmd(a, "VOLUME", "Show all fields of volumes",
+		completeListed(a.listVolumes, (*pb.Volume).GetName), get)
 	cmd.Long = `Show all fields of volumes of this node, as a JSON array. If a volume has a device, its Mountpoint
 stays empty: only the containers have the mount. Copies says who wrote to the volume last, and when.
 On a manager it covers all nodes.`

@@ -47,10 +47,17 @@ func (d *daemon) removeAnonymous(ctx context.Context, sb local.Sandbox) error {
 		if !containerd.OwnsVolume(sb.ID, m) {
 			continue
 		}
-		users, err := imagesServer{d: d}.volumeUsers(ctx)
-		if err == nil && !slices.ContainsFunc(users[m.Source], func(name string) bool { return name != sb.Spec.Name }) {
-			err = d.containers.RemoveVolume(m.Source)
+		a, err := d.awaitAgent(ctx)
+		if err != nil {
+			return err
 		}
+		other := func(name string) bool { return name != sb.Spec.Name }
+		_, service := a.Volumes().Report(m.Source)
+		if service != "" || slices.ContainsFunc(volumeUsers(a)[m.Source], other) {
+			continue
+		}
+		err = d.containers.RemoveVolume(m.Source)
+		a.Volumes().Changed(m.Source, err == nil)
 		if err != nil && !errors.Is(err, containerd.ErrNotFound) {
 			return err
 		}

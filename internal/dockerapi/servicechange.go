@@ -96,6 +96,9 @@ func (c *call) createService() error {
 	if err != nil {
 		return err
 	}
+	if err := c.refuseRenamed(spec); err != nil {
+		return err
+	}
 	s, err := c.ops.CreateService(c.ctx, &spec, func() (err error) {
 		if spec.Name == "" {
 			spec.Name, err = c.ops.FreeServiceName(c.ctx)

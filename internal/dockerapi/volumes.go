@@ -6,8 +6,6 @@ import (
 	"net/http"
 
 	"github.com/moby/moby/api/types/volume"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
@@ -16,9 +14,6 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
-
-// anonymousLabel marks a volume whose name was not given.
-const anonymousLabel = "com.docker.volume.anonymous"
 
 func volumeTo(m *pb.Volume) volume.Volume {
 	o := *cmp.Or(wire.VolumeOptionsFromProto(m.GetOptions()), &swarmnet.VolumeOptions{})
@@ -80,7 +75,7 @@ func (c *call) createVolume(api nodeAPI) error {
 	}
 	labels := map[string]string{}
 	if maps.Copy(labels, req.Labels); req.Name == "" {
-		req.Name, labels[anonymousLabel] = swarmnet.NewID(), ""
+		req.Name, labels[swarmnet.AnonymousVolumeLabel] = swarmnet.NewID(), ""
 	}
 	o, err := dockerspec.VolumeFromDocker(req.Driver, req.DriverOpts, labels)
 	if err != nil {
@@ -114,24 +109,9 @@ func (c *call) pruneVolumes(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+	deleted, err := ops.PruneVolumes(c.ctx, api, all, f.prunable)
 	if err != nil {
 		return err
 	}
-	report := volume.PruneReport{VolumesDeleted: []string{}}
-	for _, m := range list.GetVolumes() {
-		o := m.GetOptions()
-		_, anonymous := o.GetLabels()[anonymousLabel]
-		if len(m.GetUsers()) > 0 || o.GetDevice() != "" || !all && !anonymous || !f.prunable(o.GetLabels()) {
-			continue
-		}
-		switch _, err := api.RemoveVolume(c.ctx, &pb.ObjectRef{Ref: m.GetName()}); status.Code(err) {
-		case codes.OK:
-			report.VolumesDeleted = append(report.VolumesDeleted, m.GetName())
-		case codes.NotFound, codes.FailedPrecondition: // another client has removed or mounted it
-		default:
-			return err
-		}
-	}
-	return c.reply(http.StatusOK, report)
+	return c.reply(http.StatusOK, volume.PruneReport{VolumesDeleted: append([]string{}, deleted...)})
 }

@@ -55,10 +55,10 @@ func ListNetworks(ctx context.Context, c pb.ControlClient) ([]*pb.Network, map[s
 	return list, statuses, err
 }
 
-// ListServices returns the services of all pages.
-func ListServices(ctx context.Context, c pb.ControlClient) ([]*pb.Service, error) {
+// ListServices returns the services of all pages, or those with a label.
+func ListServices(ctx context.Context, c pb.ControlClient, label ...string) ([]*pb.Service, error) {
 	return allPages(func(token string) ([]*pb.Service, string, error) {
-		r, err := c.ListServices(ctx, &pb.ListServicesRequest{PageSize: pageSize, PageToken: token})
+		r, err := c.ListServices(ctx, &pb.ListServicesRequest{PageSize: pageSize, PageToken: token, Labels: label})
 		return r.GetServices(), r.GetNextPageToken(), err
 	})
 }

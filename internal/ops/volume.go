@@ -5,6 +5,9 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -51,4 +54,26 @@ func (c Client) VolumeWarnings(ctx context.Context, spec swarmnet.TaskSpec) []st
 	}
 	r, _ := pb.NewImagesClient(conn).CheckVolumes(ctx, req) // an older daemon cannot tell
 	return r.GetWarnings()
+}
+
+// PruneVolumes deletes the node's unused volumes whose labels pass, and returns their names. Unless all is set, it
+// deletes only anonymous ones. Volumes with a device stay, because they take no room.
+func PruneVolumes(ctx context.Context, api pb.ImagesClient, all bool, pass func(labels map[string]string) bool,
+) (deleted []string, err error) {
+	list, err := api.ListVolumes(ctx, &pb.ListVolumesRequest{})
+	for _, m := range list.GetVolumes() {
+		o := m.GetOptions()
+		_, anonymous := o.GetLabels()[swarmnet.AnonymousVolumeLabel]
+		if len(m.GetUsers()) > 0 || o.GetDevice() != "" || !all && !anonymous || !pass(o.GetLabels()) {
+			continue
+		}
+		switch _, err := api.RemoveVolume(ctx, &pb.ObjectRef{Ref: m.GetName()}); status.Code(err) {
+		case codes.OK:
+			deleted = append(deleted, m.GetName())
+		case codes.NotFound, codes.FailedPrecondition: // another client has removed or mounted it
+		default:
+			return deleted, err
+		}
+	}
+	return deleted, err
 }

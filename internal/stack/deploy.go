@@ -167,6 +167,9 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	if err != nil {
 		return explained("store service "+name, err)
 	}
+	for _, warning := range changed.GetStatus().GetWarnings() {
+		d.Note(warning)
+	}
 	d.stored[s].happen(true)
 	if d.awaited[s] { // the others need not wait for the verification
 		if _, err := d.await(ctx, s, changed, 0); err != nil {

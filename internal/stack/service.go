@@ -66,6 +66,7 @@ func (p *Plan) planServices(ctx context.Context) {
 	}
 	p.checkPorts(planned)
 	p.shrinkFirst()
+	p.constrainedFirst()
 	if len(p.refusals) > 0 { // registries may be slow
 		return
 	}
@@ -210,4 +211,23 @@ func (s *service) follows(other *service, seen map[*service]bool) bool {
 	}
 	seen[s] = true
 	return slices.ContainsFunc(s.needs, func(n need) bool { return n.on.follows(other, seen) })
+}
+
+// constrainedFirst orders new services that share a volume. The first one chooses the node for all, so that should be
+// the one with the most constraints.
+func (p *Plan) constrainedFirst() {
+	added := only(p.services, func(s *service) bool { return s.old == nil && !s.Spec.SpreadsVolumes() })
+	count := func(s *service) int { return len(s.Spec.Task.Placement.Constraints) }
+	slices.SortStableFunc(added, func(a, b *service) int { return count(b) - count(a) })
+	first := map[string]*service{}
+	for _, s := range added {
+		for _, u := range s.Spec.Task.LocalVolumes() {
+			f := cmp.Or(first[u.Name], s)
+			first[u.Name] = f
+			if count(f) > count(s) && !f.follows(s, map[*service]bool{}) {
+				n := compose.Need{Service: f.Spec.Name, Optional: true}
+				s.needs = append(s.needs, need{Need: n, on: f, frees: true})
+			}
+		}
+	}
 }

@@ -12,8 +12,6 @@ import (
 // The unnamed volumes of a service's task end with it. Those of a plain container become anonymous volumes, as in
 // Docker: ordinary volumes with a generated name and a label.
 
-const anonymousLabel = "com.docker.volume.anonymous"
-
 // anonymousName is derived from the container, so that no record is needed of which volumes were created for it.
 func anonymousName(id swarmnet.TaskID, target string) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(string(id)+target)))

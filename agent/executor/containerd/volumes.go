@@ -139,7 +139,7 @@ func (cfg Config) ensureVolume(id swarmnet.TaskID, m swarmnet.Mount) (dir string
 		want = *m.Volume
 	}
 	if OwnsVolume(id, m) {
-		labels := map[string]string{anonymousLabel: ""}
+		labels := map[string]string{swarmnet.AnonymousVolumeLabel: ""}
 		maps.Copy(labels, want.Labels)
 		want.Labels = labels
 	}
