@@ -25,6 +25,12 @@ fi
 exec postgres -c listen_addresses='*' -c unix_socket_directories=/tmp -c shared_buffers=16MB -c jit=off 2>>/data/log
 `
 
+const (
+	postgresImage  = "localhost/postgres:1"
+	createPostgres = "swarmnet service create -v data:/data -p 5432:5432 --stop-signal SIGINT --stop-grace-period 1m " +
+		"--restart-delay 1s --update-monitor 1s --pull never --image " + postgresImage + " --name "
+)
+
 // committer prints each number whose commit the server has confirmed.
 const committer = `while n=$((n+1)); do
 	timeout 3 "$@" "insert into commits values ($n)" && echo $n
@@ -47,11 +53,9 @@ func newPostgres(t *testing.T) *postgres {
 		needContainers(t, "/usr/lib/postgresql/VERSION/bin/postgres")
 	}
 	dir := filepath.Dir(filepath.Dir(servers[0]))
-	const image = "localhost/postgres:1"
-	c := withWorkers(t, 2, programImage(t, image, postgresStart, servers[0], dir+"/bin/initdb",
+	c := withWorkers(t, 2, programImage(t, postgresImage, postgresStart, servers[0], dir+"/bin/initdb",
 		dir+"/lib/plpgsql.so", dir+"/lib/dict_snowball.so", "/usr/share/postgresql/"+filepath.Base(dir)))
-	c.must("n1", strings.Fields("service create --name db -v data:/data -p 5432:5432 --stop-signal SIGINT "+
-		"--stop-grace-period 1m --restart-delay 1s --update-monitor 1s --pull never --image "+image)...)
+	c.sh("n1", createPostgres+"db")
 	p := &postgres{cluster: c, client: &background{}, backup: c.backUp()}
 	p.psql = []string{dir + "/bin/psql", "-XqAt", "-h", lab.Addr("n1").String(), "-U", "web", "postgres", "-c"}
 	ctx, stop := context.WithCancel(t.Context())
@@ -135,6 +139,44 @@ func (p *postgres) changes() []change {
 	}
 }
 
+// commands are changes that once lost the database. A task on its node makes the other one the scheduler's choice.
+func (p *postgres) commands() []change {
+	own := p.volume("data").node
+	prune := func() {
+		p.sh("n2", "swarmnet volume prune -af")
+		p.sh("n3", "swarmnet volume prune -af")
+	}
+	p.sh("n1", "swarmnet service create --name load --constraint node.hostname=="+own+" -- sleep 1d")
+	p.backup = p.backUp()
+	return []change{
+		{"remove and deploy", func() { p.sh("n1", "swarmnet service rm db; "+createPostgres+"db") }},
+		{"rename and back", func() {
+			p.sh("n1", "swarmnet service rm db; "+createPostgres+"pg; swarmnet service rm pg; "+createPostgres+"db")
+		}},
+		{"drain and prune", func() { p.drainFor(own, prune) }},
+		{"scale to 0 and prune", func() {
+			p.must("n1", "service", "scale", "db=0")
+			p.awaitOutput(own, "swarmnet volume ls", "service db")
+			prune()
+			p.must("n1", "service", "scale", "db=1")
+		}},
+		{"job", func() {
+			p.sh("n1", "swarmnet service create --name job --mode replicated-job --restart-condition none "+
+				"-v data:/d:ro --pull never --image "+postgresImage+" -- cat /d/ready; swarmnet service rm job")
+		}},
+		{"wrong constraint", func() {
+			p.advises("n1", "swarmnet service update --constraint-add node.hostname!="+own+" db", "a decision")
+			p.must("n1", "service", "update", "--constraint-rm", "node.hostname!="+own, "db")
+		}},
+		{"leave and join", func() {
+			p.rejoin(own)
+			p.awaitNode(own, "ready")
+			p.check()
+			p.backup = p.backUp() // an older one lacks the new node
+		}},
+	}
+}
+
 // TestContainersPostgres takes a database through one event of each kind.
 func TestContainersPostgres(t *testing.T) {
 	p := newPostgres(t)
@@ -156,21 +198,21 @@ func TestContainersPostgres(t *testing.T) {
 	}
 }
 
-// TestContainersPostgresAtRandom also hits the manager, and updates the service during outages.
+// TestContainersPostgresAtRandom also hits the manager, updates the service during outages, and has more commands.
 func TestContainersPostgresAtRandom(t *testing.T) {
 	p := newPostgres(t)
 	seed, duration := chaosOptions(t, 10*time.Minute)
 	r := rand.New(rand.NewPCG(seed, 23))
-	events := 0
+	events, changes := 0, append(p.changes(), p.commands()...)
 	for end := time.Now().Add(duration); time.Now().Before(end); events++ {
 		own := p.volume("data").node
 		node, o := []string{"n1", "n2", "n3", own, own}[r.IntN(5)], outages[r.IntN(len(outages))]
 		length := time.Duration(r.IntN(12_000)) * time.Millisecond
 		switch n := r.IntN(10); {
-		case n < 5:
+		case n < 3:
 			t.Logf("%s of %s for %v", o, node, length)
 			p.survives(node, o, func() { time.Sleep(length) })
-		case n < 7:
+		case n < 4:
 			t.Logf("%s of %s for %v, with an update", o, own, length)
 			end := p.suffer(own, o)
 			time.Sleep(length / 2)
@@ -180,7 +222,7 @@ func TestContainersPostgresAtRandom(t *testing.T) {
 			p.awaitNode(own, "ready")
 			p.check()
 		default:
-			c := p.changes()[r.IntN(len(p.changes()))]
+			c := changes[r.IntN(len(changes))]
 			t.Log(c.name)
 			c.do()
 			p.check()

@@ -1,113 +1,255 @@
 package e2e
 
 import (
+	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// writer is a service whose tasks need a second to stop. They note each start, and a second writer, in a directory of
-// their node.
-const writer = ` --on-node-loss wait --restart-delay 0s --mount 'type=bind,source=/run/db{{.Task.Slot}},target=/mnt' ` +
-	`-- sh -c 'mkdir /mnt/lock || echo two >>/mnt/log; echo start >>/mnt/log; ` +
-	`trap "sleep 1; rmdir /mnt/lock; exit" TERM; sleep 1d & wait'`
+const (
+	witnessImage  = "localhost/witness:1"
+	inWitness     = " --pull never --dns 127.0.0.9 --image " + witnessImage
+	createWitness = "swarmnet service create --restart-delay 0s --update-monitor 1ms" + inWitness
+)
 
-func TestE2ESlotStaysWithItsData(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := managerWithWorkers(t, 2)
-	const where = "swarmnet service ps db -f desired-state=running --format '{{.Node}} {{.CurrentState}}'"
-	for _, n := range []string{"n1", "n2", "n3"} {
-		c.bash(n, "mkdir /run/db1")
-	}
-	c.bash("n1", "swarmnet service create --name db --update-monitor 0s --constraint node.hostname==n2"+writer+
-		"; swarmnet service create --name tied --constraint node.hostname==n2 -- sleep 1d"+
-		"; swarmnet service create --name all --mode global -- sleep 1d"+
-		"; swarmnet service update --constraint-rm node.hostname==n2 db")
-	c.awaitOutput("n1", where, "^n2 Running")
-
-	// An outage ends no task that cannot run elsewhere.
-	const list = "swarmnet service ps -q db tied all -f desired-state=running"
-	before := c.bash("n1", list)
-	c.cutUntilDown("n2")
-	c.bash("n1", "swarmnet service ps db 2>&1", "Unknown", "`swarmnet service release db.1`")
-	c.bash("n1", "swarmnet doctor || true", "db.1 waits for its data on node n2")
-	c.heal("n2")
-	c.awaitOutput("n1", list, "^"+before+"$")
-
-	// The managers give a task up when its slot is scaled down. Its successor still waits for it.
-	c.cutUntilDown("n2")
-	c.bash("n1", "swarmnet service scale -d db=0")
-	c.awaitOutput("n1", "swarmnet service ps -q db", "^$")
-	c.bash("n1", "swarmnet service scale -d db=1")
-	c.heal("n2")
-	c.awaitOutput("n2", "xargs </run/db1/log", "^start start start$")
-
-	c.bash("n1", "swarmnet node update --availability drain --wait n2 2>&1", "service release db.1", "n2 is empty")
-	c.bash("n2", "ls /run/db1 | xargs | grep -x log")
-	c.awaitOutput("n1", where, "^Pending")
-	c.refused("n1", 2, []string{"is not a slot"}, "service", "release", "db")
-	c.bash("n1", "swarmnet __complete service release ''", "db.1")
-	c.must("n1", "service", "release", "--node", "n3", "db.1")
-	c.awaitOutput("n3", "cat /run/db1/log", "^start$")
-	c.refused("n1", 1, []string{"still has a task on n3"}, "service", "release", "db.1")
+// witnesses returns a cluster whose two workers have witnessImage.
+func witnesses(t *testing.T) cluster {
+	return withWorkers(t, 2, programImage(t, witnessImage, witness+"trap exit TERM; sleep 1d & wait"))
 }
 
-func (c cluster) cutUntilDown(node string) {
+// runsOn waits until the only task of a service runs, which must be on a node.
+func (c cluster) runsOn(service, node string) {
 	c.t.Helper()
-	if err := c.Cut(node); err != nil {
-		c.t.Fatal(err)
+	if got := c.awaitRunning(service, 1)[0].Node; got != node {
+		c.t.Fatalf("%s runs on %s, want %s\n%s", service, got, node, c.must("n1", "volume", "ls", "--cluster"))
 	}
-	c.awaitOutput("n1", "swarmnet node ls --format '{{.Status}}' -f name="+node, "Down")
 }
 
-func (c cluster) heal(node string) {
+// advises runs a script that must fail with the pieces, and returns the last command that it advises.
+func (c cluster) advises(node, text string, pieces ...string) string {
 	c.t.Helper()
-	if err := c.Heal(node); err != nil {
-		c.t.Fatal(err)
+	out := c.mustScript(script{node: node, text: "exec 2>&1; " + text, status: 1, pieces: pieces})
+	commands := regexp.MustCompile("`(swarmnet [^`]*)`").FindAllStringSubmatch(out, -1)
+	if commands == nil {
+		c.t.Fatalf("%s gives no advice: %s", text, out)
 	}
+	return commands[len(commands)-1][1]
 }
 
-func TestE2ELostManagerEndsNoTask(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := managerWithWorkers(t, 2)
-	c.bash("n1", "swarmnet node update --availability drain n3; swarmnet service create --name web --replicas 6 "+
-		"--update-monitor 0s -- sleep 1d; swarmnet node update --availability active n3")
-	const list = "swarmnet service ps web -f desired-state=running --format '{{.Node}}' | sort | xargs"
-	if moves := c.must("n1", "service", "rebalance", "-q"); strings.Count(moves, "-> n3") != 2 {
-		t.Errorf("the moves are %q", moves)
-	}
-	c.bash("n1", list, "n1 n1 n2 n2 n3 n3")
-	c.bash("n1", "swarmnet service rebalance web 2>&1", "no task needs to move")
-
-	before := c.bash("n1", "swarmnet service ps -q web")
-	if err := c.Cut("n1"); err != nil {
-		t.Fatal(err)
-	}
-	c.awaitOutput("n1", "swarmnet node inspect -f '{{.Status.Message}}' n2 n3 | grep -c 'most nodes'", "2")
-	c.heal("n1")
-	c.awaitOutput("n1", "swarmnet node ls --format '{{.Status}}' | xargs", "Ready Ready Ready")
-	c.bash("n1", "swarmnet service ps -q web", before)
+// hasCopies waits until the managers list the copies of a volume as NODE=STATE.
+func (c cluster) hasCopies(name, want string) {
+	c.t.Helper()
+	c.awaitOutput("n1", "swarmnet volume ls --cluster -f name="+name+" --format '{{.Node}}={{.State}}' | xargs",
+		"^"+want+"$")
 }
 
-func TestE2ERollbackKeepsLaterSettings(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := managerWithWorkers(t, 0)
-	const fails = ` web -- sh -c 'until [ -e /run/fail ]; do sleep .1; done; exit 1'`
-	const show = "swarmnet service inspect -f '{{.UpdateStatus.State}} {{.Spec.Replicas}} {{.Spec.AllowFrom}} " +
-		"{{.Spec.Task.Command}}' web"
-	c.bash("n1", "swarmnet network create -d overlay app; "+
-		"swarmnet service create --name web --network app --rollback-monitor 0s -- sleep 1d; "+
-		"swarmnet service update -d --update-failure-action rollback --update-monitor 1h"+fails)
-	later := c.logged("swarmnet service update --replicas 2 --allow-from 10.9.9.9 web")
-	c.awaitOutput("n1", later, "2 of 2 tasks running")
-	c.bash("n1", "touch /run/fail")
-	c.awaitOutput("n1", later, "(?s)the change is stored.*status 0")
-	c.awaitOutput("n1", show, `rollback_completed 2 \[10.9.9.9.*\] \[sleep 1d\]`)
+// rejoin lets a worker leave the cluster and join it again.
+func (c cluster) rejoin(node string) {
+	c.t.Helper()
+	token := c.sh("n1", "swarmnet cluster join-token -q worker")
+	c.sh(node, fmt.Sprintf("swarmnet cluster leave; swarmnet cluster join --token %s %s", token, c.Addr("n1")))
+}
 
-	c.bash("n1", "swarmnet service update"+fails+" 2>&1 || true", "update paused")
-	c.bash("n1", "swarmnet service scale web=3 2>&1; swarmnet service update --label-add a=b web", "change is stored")
-	c.must("n1", "service", "rollback", "web")
-	c.bash("n1", show, "rollback_completed 3", "[sleep 1d]")
+// In these tests the data is on n3, because the scheduler would otherwise choose n2.
+const onN3 = " --constraint node.hostname==n3"
+
+func TestContainersFollowTheirVolumes(t *testing.T) {
+	needContainers(t, "flock", "ldd", "docker")
+	t.Parallel()
+	c := witnesses(t)
+	c.sh("n1", createWitness+" --name db -v data:/data"+onN3+"; swarmnet service rm db")
+	c.sh("n1", createWitness+" --name db -v data:/data")
+	c.sh("n1", createWitness+" --name backup --mode replicated-job --restart-condition none -v data:/d:ro "+
+		"-- cat /d/journal")
+	c.runsOn("db", c.volume("data").node)
+	c.awaitOutput("n1", "swarmnet volume ls --cluster --size", `data +n3 +current +backup, db +in use by db.1 +[1-9]`)
+	c.sh("n1", c.advises("n1", "swarmnet volume inspect data", "n3 does"), `"Writer": "db.1"`)
+	c.sh("n1", "swarmnet service rm backup")
+
+	t.Log("a sandbox on another node is warned, and doctor names the copy that it leaves")
+	const empty = "volume data is empty on n2: its data is on n3"
+	c.sh("n2", dockerAPI+"docker run --rm --dns 127.0.0.9 -v data:/d:ro "+witnessImage+" true 2>&1", empty)
+	c.sh("n2", "swarmnet run --rm -v data:/data"+inWitness+" -- touch /data/stray 2>&1", empty)
+	c.hasCopies("data", "n2=outdated n3=current")
+	c.scriptSays("n1", "swarmnet doctor", "volume data differs between")
+
+	t.Log("a constraint that excludes the data ends the command, and the advice works")
+	c.sh("n1", c.advises("n1", "swarmnet service update --constraint-add node.hostname==n2 db",
+		"its data is on node n3", "release --stop --node n2 db.1"))
+	c.runsOn("db", "n2")
+	c.hasCopies("data", "n2=current n3=outdated")
+	c.awaitOutput("n3", "swarmnet volume prune -af", "data")
+
+	t.Log("a volume is in use while a service needs it")
+	kept := func() (advice string) {
+		c.awaitOutput("n2", "swarmnet volume ls --format {{.UsedBy}}", "^service db$")
+		c.sh("n2", dockerAPI+`{ swarmnet volume prune -af; docker volume prune -f --filter all=1
+			docker volume ls -qf dangling=true; } | absent data`)
+		c.advises("n2", dockerAPI+"docker volume rm -f data", "service db")
+		return c.advises("n2", "swarmnet volume rm data", "service db")
+	}
+	c.drainFor("n2", func() {
+		kept()
+		c.must("n1", "service", "scale", "db=0")
+	})
+	kept()
+	c.stopDaemon("n1")
+	c.stopDaemon("n2")
+	c.startDaemon("n2")
+	c.sh("n2", kept()+"; swarmnet volume ls | absent data")
+}
+
+// sharedStack has two services with one volume, of which only the second has a constraint.
+const sharedStack = `version: "3.8"
+services:
+  app: {image: localhost/witness:1, dns: 127.0.0.9, volumes: ["data:/d"], command: sleep 1d, stop_signal: KILL}
+  db:
+    image: localhost/witness:1
+    dns: 127.0.0.9
+    volumes: ["data:/data"]
+    deploy: {placement: {constraints: [node.hostname==n3]}}
+volumes: {data: {}}`
+
+func TestContainersLongServicesShareVolumes(t *testing.T) {
+	needContainers(t, "flock", "ldd", "docker")
+	t.Parallel()
+	c := witnesses(t)
+	c.sh("n1", "cat >/run/s.yml <<'END'\n"+sharedStack+"\nEND")
+	c.sh("n1", "swarmnet stack deploy --resolve-image never -c /run/s.yml s")
+	c.runsOn("s_app", "n3")
+
+	t.Log("Docker's CLI cannot start a renamed database beside the old one")
+	const deploy = dockerAPI + "docker stack deploy --resolve-image never -c /run/s.yml s 2>&1"
+	c.sh("n1", "swarmnet stack rm s; "+deploy+"; sed -i s/db:/pg:/ /run/s.yml")
+	c.runsOn("s_app", "n3")
+	c.mustScript(script{node: "n1", text: deploy, status: 1, pieces: []string{"volume s_data", "--prune"}})
+	c.sh("n1", deploy+" --prune")
+	c.runsOn("s_pg", "n3")
+	c.volume("s_data")
+
+	t.Log("copies that were written at the same time need a decision")
+	c.sh("n1", createWitness+" --name each --replicas 2 -v both:/data")
+	c.sh("n1", createWitness+" --name reader -v both:/d:ro 2>&1 --stop-signal KILL -- sleep 1d",
+		"share volume both only where they run on the same node")
+	c.must("n1", "service", "rm", "each", "reader")
+	for _, node := range []string{"n2", "n3"} {
+		c.awaitOutput(node, "swarmnet volume ls -qf dangling=true", "both")
+		c.sh(node, "swarmnet run -d --name w --stop-signal KILL -v both:/data"+inWitness+" -- sleep 1d")
+	}
+	for _, node := range []string{"n2", "n3"} {
+		c.sh(node, "swarmnet exec w touch /data/more; swarmnet rm -f w")
+	}
+	c.hasCopies("both", "n2=diverged n3=diverged")
+	c.sh("n1", c.advises("n1", createWitness+" --name one -v both:/data", "n3, written", "n2, written"))
+	c.runsOn("one", "n3")
+
+	t.Log("otherwise the last written copy is taken, and a look into an older one changes nothing")
+	for _, step := range [][2]string{{"n2", "touch"}, {"n3", "touch"}, {"n2", "ls"}} {
+		c.sh(step[0], "swarmnet run --rm -v turns:/data"+inWitness+" -- "+step[1]+" /data/file")
+	}
+	c.hasCopies("turns", "n2=outdated n3=current")
+	c.sh("n1", createWitness+" --name last -v turns:/data 2>&1", "last.1 uses volume turns on n3")
+	c.runsOn("last", "n3")
+}
+
+func TestContainersLongHostsKeepTheirSlots(t *testing.T) {
+	needContainers(t, "flock", "ldd")
+	t.Parallel()
+	c := witnesses(t)
+	c.sh("n1", createWitness+" --name db -v data:/data"+onN3)
+	c.must("n1", "service", "update", "--constraint-rm", "node.hostname==n3", "db")
+	starts := func(node, want string) {
+		t.Helper()
+		c.awaitOutput("n1", "grep -c start "+c.Dir()+"/"+node+"/data/volumes/data/journal", "^"+want+"$")
+	}
+	starts("n3", "2")
+	c.rejoin("n3")
+	starts("n3", "3")
+	c.runsOn("db", c.volume("data").node)
+
+	// clone boots a copy of n3's disk on n2, while n3 is off.
+	clone := func() (startOriginal func()) {
+		startOriginal, startClone := c.suffer("n3", powerCut), c.suffer("n2", powerCut)
+		c.sh("n1", "cd "+c.Dir()+"; rm -r n2/data; cp -a n3/data n2/")
+		startClone()
+		c.scriptSays("n1", "swarmnet service ps --no-trunc db", "it may be a clone of n3")
+		return startOriginal
+	}
+	clone()()
+	starts("n3", "4")
+	c.scriptSays("n2", "swarmnet cluster info", "uses this node's identity")
+	starts("n2", "3")
+
+	clone()
+	c.sh("n1", c.advises("n1", "swarmnet doctor db", "node confirm"))
+	starts("n2", "5")
+}
+
+// TestContainersLongBackUpAVolume runs the commands of docs/databases.md.
+func TestContainersLongBackUpAVolume(t *testing.T) {
+	needContainers(t, "flock", "ldd")
+	t.Parallel()
+	c := managerWithWorkers(t, 1)
+	c.withImage(programImage(t, witnessImage, witness+"trap exit TERM; sleep 1d & wait"), "n1", "n2")
+	c.sh("n1", createWitness+" --name db -v pgdata:/data")
+	c.runsOn("db", c.volume("pgdata").node)
+	c.sh("n1", "swarmnet exec $(swarmnet ps -q) sh -c 'head -c 9000000 /dev/urandom >/data/rows; chmod 600 /data/rows'")
+	text, err := os.ReadFile("../docs/databases.md")
+	c.succeeds(err)
+	blocks := regexp.MustCompile("(?s)```console\n# on (n\\d)[^\n]*\n(.*?)```").FindAllStringSubmatch(string(text), -1)
+	for _, b := range blocks {
+		c.sh(b[1], "cd "+c.Dir()+"\n"+strings.ReplaceAll(b[2], " --image alpine --", inWitness+" -- busybox"))
+	}
+	c.runsOn("db", "n2")
+	c.sh("n1", "cd "+c.Dir()+"; set n?/data/volumes/pgdata/rows; cmp $1 $2; stat -c '%u %a' $2", "1000 600")
+}
+
+func TestContainersLongUpgradeFindsVolumes(t *testing.T) {
+	needContainers(t, "flock", "ldd")
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_RELEASE"), Managers: 1, Workers: 2}), t}
+	c.withImage(programImage(t, witnessImage, witness+"trap exit TERM; sleep 1d & wait"), "n2", "n3")
+	for _, name := range []string{"gone", "idle"} {
+		c.sh("n1", createWitness+" --name "+name+" -v "+name+":/data"+onN3)
+		c.volume(name)
+	}
+	c.sh("n1", "swarmnet service rm gone; swarmnet service scale idle=0")
+	for _, node := range []string{"n3", "n1", "n2"} {
+		c.stopDaemon(node)
+		c.succeeds(c.StartVersion(t.Context(), node, binary))
+	}
+	c.awaitOutput("n1", binary+" volume ls --cluster", `gone +n3 +current .*ago\nidle +n3 +current +idle`)
+	c.awaitNode("n2", "ready")
+	c.sh("n1", createWitness+" --name again -v gone:/data")
+	c.runsOn("again", "n3")
+	c.scriptSays("n3", "swarmnet volume rm idle", "in use by service idle")
+}
+
+func TestE2EManyVolumesCostNoTraffic(t *testing.T) {
+	slow(t, 30)
+	t.Parallel()
+	c := managerWithWorkers(t, 1)
+	dir := c.Dir() + "/n2/data/volumes"
+	c.sh("n2", "mkdir -p "+dir+"; cd "+dir+"; seq 10000 | xargs mkdir; seq -f %g/file 10000 | xargs touch")
+	c.stopDaemon("n2")
+	sent := func() int { return decode[int](t, c.sh("n2", `set $(grep eth0: /proc/net/dev); echo ${10}`)) }
+	before := sent()
+	c.startDaemon("n2")
+	const current = "swarmnet volume ls --cluster | grep -c current"
+	c.awaitOutput("n1", current, "^10000$")
+	list := sent() - before
+	// Each new volume is found by one of the node's regular checks, so these have run meanwhile.
+	for _, name := range []string{"10001", "10002", "10003"} {
+		c.sh("n2", "cd "+dir+"; mkdir -p .new/file; mv .new "+name)
+		c.hasCopies(name, "n2=current")
+	}
+	idle := sent() - before - list
+	if t.Logf("the list took %d bytes, and three checks with all other traffic %d", list, idle); idle > list/2 {
+		t.Error("the node repeats its list")
+	}
 }

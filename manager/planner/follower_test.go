@@ -60,7 +60,8 @@ func (h history) pick(what string, from ...string) string {
 }
 
 func (h history) create(name string) {
-	mode := h.pick("mode", "replicas=2", "replicas=4", "replicas=6", "mode=global", "mode=replicated-job replicas=2")
+	mode := h.pick("mode", "replicas=1 volume=data", "replicas=2",
+		"replicas=4", "replicas=6", "mode=global", "mode=replicated-job replicas=2")
 	h.c.do("service create %s %s %s", name, mode, h.pick("networks", "", "network=tiny", "network=(small,tiny)"))
 	for range 2 {
 		h.c.do("service update %s %s", name, h.setting())
@@ -103,6 +104,7 @@ func (h history) step(i int) {
 		}
 	case 12:
 		c.agents()
+		c.do("volume data on=%s %s", node, h.pick("report", "", "by=a.1", "by=x", "missing=yes"))
 	case 13:
 		c.putSecret(i)
 	case 14:

@@ -152,11 +152,14 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 		case "max-per-node":
 			spec.Task.Placement.MaxPerNode = uint32(number)
 		case "volume", "bind":
-			m := swarmnet.Mount{Type: swarmnet.MountVolume, Source: vals[0], Target: "/data"}
-			if k == "bind" {
-				m.Type = swarmnet.MountBind
+			spec.Task.Mounts, spec.Task.Command = nil, nil
+			for i, source := range vals {
+				m := swarmnet.Mount{Type: swarmnet.MountVolume, Source: source, Target: fmt.Sprint("/data", i)}
+				if k == "bind" {
+					m.Type = swarmnet.MountBind
+				}
+				spec.Task.Mounts = append(spec.Task.Mounts, m)
 			}
-			spec.Task.Mounts, spec.Task.Command = []swarmnet.Mount{m}, nil
 			spec.Task.Container = &swarmnet.Container{Image: "db"}
 		case "image":
 			spec.Task.Container, spec.Task.Command = &swarmnet.Container{Image: vals[0]}, nil

@@ -385,6 +385,14 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			release.Node = nodeID(to[0])
 		}
 		return []state.Command{release}, nil
+	case "volume": // a node reports that a writer has just ended, or an empty or missing volume
+		n, _ := c.s.Node(nodeID(args["on"][0]))
+		r := swarmnet.VolumeReport{Name: name, Missing: args["missing"] != nil}
+		if by := args["by"]; by != nil {
+			r.HasData, r.Writer, r.Opened, r.Written = true, by[0], c.now.Add(-time.Second), c.now
+		}
+		report := state.ReportVolumes{Node: n.ID, Epoch: n.Epoch, Reports: []swarmnet.VolumeReport{r}}
+		return []state.Command{report}, nil
 	case "rebalance":
 		var ids []swarmnet.ServiceID
 		for v := range c.s.Services() {

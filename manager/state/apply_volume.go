@@ -130,8 +130,8 @@ func (x *tx) takeVolumes(t swarmnet.Task) (generations map[string]uint64) {
 	return generations
 }
 
-// choose makes a copy the current one, and returns its generation. Older copies become outdated, and all others too if
-// the slot leaves them behind. A copy that another slot writes to never does.
+// choose makes a copy the current one, and returns its generation. Older copies of no service become outdated, and all
+// others too if the slot leaves them behind. A copy that another slot writes to never does.
 func (x *tx) choose(name string, node swarmnet.NodeID, leaves bool) uint64 {
 	v, _ := x.s.Volume(name, node)
 	changed := v.Generation == 0 || v.Outdated
@@ -139,7 +139,7 @@ func (x *tx) choose(name string, node swarmnet.NodeID, leaves bool) uint64 {
 	for _, o := range x.s.Shared().Copies(name) {
 		next = max(next, o.Generation+1)
 		if o.Node != node && !o.Outdated && o.MayHaveData() && !x.s.Shared().HasWriter(o) &&
-			(leaves || v.Supersedes(o.VolumeReport)) {
+			(leaves || o.Generation == 0 && v.Supersedes(o.VolumeReport)) {
 			x.outdate(*o)
 			changed = true
 		}

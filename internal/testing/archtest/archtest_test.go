@@ -23,7 +23,7 @@ var pure = []string{
 	"overlay", "ingress", "dns/records", "gossip", "agent/desired", "agent/local", "driver",
 	"doctor", "firewall", "trace", "policy", "pathmtu", "internal/ordered", "internal/changes", "internal/version",
 	"internal/affinity", "internal/floating", "internal/flows", "internal/limits", "manager/internal/agenda",
-	"manager/internal/findings", "internal/spelling",
+	"manager/internal/findings", "manager/internal/homes", "internal/spelling",
 }
 
 // notPure lists the imports that are forbidden in pure packages, with the reasons.

@@ -24,7 +24,8 @@ func (t Test) String() string { return fmt.Sprintf("go test ./%s -run '%s'", t.P
 
 func bugs() []Bug {
 	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
-		agentBugs(), simulationBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
+		agentBugs(), simulationBugs(),
+		volumeBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
 		flowBugs())
 }
 

@@ -150,7 +150,7 @@ func plannerBugs() []Bug {
 		Why:  "A failed update is not rolled back.",
 	}, {
 		Name: "scheduler-all-on-one-node", File: "manager/scheduler/plan.go",
-		Old:  "			g.load.Add(best.ID, 1)\n",
+		Old:  "		g.load.Add(id, 1)\n",
 		Test: scripts,
 		Why:  "All tasks of one plan go to one node.",
 	}, {

@@ -124,7 +124,8 @@ func (s *schedule) followAdvice() bool {
 	before := orchestrator.Waiting(s.group.truth())
 	s.run(time.Second) // the message of a moment may be outdated at once
 	truth := s.group.truth()
-	lasting := slices.DeleteFunc(orchestrator.Waiting(truth), func(m string) bool { return !slices.Contains(before, m) })
+	isNew := func(m string) bool { return !slices.Contains(before, m) }
+	lasting := slices.DeleteFunc(orchestrator.Waiting(truth), isNew)
 	if len(lasting) == 0 || s.group.leader == nil || s.group.planning {
 		return false
 	}

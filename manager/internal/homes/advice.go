@@ -99,8 +99,12 @@ func (f Finder) Waiting(t *swarmnet.Task, h Home, why string) string {
 // Excluded is the reason for Waiting if the task's constraints exclude its home.
 const Excluded = "it does not meet the constraints"
 
-// mostWarnings limits the warnings about one service.
-const mostWarnings = 10
+const (
+	// mostWarnings limits the warnings about one service.
+	mostWarnings = 10
+	// checkedSlots is the number of its first slots, and of its last ones, that Warnings looks at.
+	checkedSlots = 100
+)
 
 // Warnings says where a service's tasks get other data than its user may expect.
 func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
@@ -110,6 +114,9 @@ func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
 	numbers := []uint32{0}
 	if s.Spec.Mode.HasSlots() {
 		numbers = f.slotsOf(s)
+	}
+	if len(numbers) > 2*checkedSlots {
+		numbers = slices.Delete(numbers, checkedSlots, len(numbers)-checkedSlots)
 	}
 	for _, number := range numbers {
 		t := s.NextTask(number)

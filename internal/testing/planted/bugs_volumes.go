@@ -1,0 +1,37 @@
+package main
+
+// volumeBugs are bugs that lose the data of volumes.
+func volumeBugs() []Bug {
+	model := Test{"internal/testing/simulation", "TestVolumesAreSafe/first"}
+	return []Bug{{
+		Name: "volume-not-followed", File: "manager/internal/homes/home.go",
+		Old:  "		case found == nil:\n",
+		New:  "		case true:\n",
+		Test: model,
+		Why:  "A service that is deployed again starts empty on another node.",
+	}, {
+		Name: "volume-pruned", File: "manager/internal/homes/needs.go",
+		Old:  "if s.Removing ||",
+		New:  "if s.Removing || s.Spec.Replicas == 0 ||",
+		Test: model,
+		Why:  "A prune deletes the volume of a service that is scaled to 0.",
+	}, {
+		Name: "volume-unheard", File: "manager/internal/homes/home.go",
+		Old:  "if n.VolumesPending &&",
+		New:  "if false &&",
+		Test: model,
+		Why:  "After a restore, a task starts before the nodes have said where its data is now.",
+	}, {
+		Name: "volume-bad-advice", File: "manager/internal/homes/advice.go",
+		Old:  "flags = \"--stop \"",
+		New:  "flags = \"\"",
+		Test: model,
+		Why:  "The advised release is refused.",
+	}, {
+		Name: "volume-always-reported", File: "internal/inventory/ledger.go",
+		Old:  "was.VolumeReport || u.Ended",
+		New:  "was.VolumeReport || true",
+		Test: Test{"internal/inventory", "TestBusyAndIdleVolumesCauseNoReports"},
+		Why:  "An idle node keeps sending its volumes.",
+	}}
+}
