@@ -16,7 +16,8 @@ func (c OpenSession) apply(x *tx) *Rejection {
 	was := n
 	if x.s.Level() >= swarmnet.VolumeLevel {
 		n.Original = original(n, c.Description)
-		n.VolumesPending = c.HasVolumes && n.Original == nil
+		still := n.VolumesPending && c.Description.FeatureLevel >= swarmnet.VolumeLevel // its list may be empty by now
+		n.VolumesPending = (c.HasVolumes || still) && n.Original == nil
 	}
 	n.Description = c.Description
 	if c.NewEpoch || n.Status.Stopping == swarmnet.StopsNothing {
@@ -108,6 +109,8 @@ func (c AnnounceStop) apply(x *tx) *Rejection {
 		return r
 	case c.Epoch != n.Epoch || n.Status.Stopping == swarmnet.StopsHost:
 		return nil
+	case c.Host && n.VolumesPending: // a restored cluster goes on waiting for its report
+		n.Status.Stopping = swarmnet.StopsHost
 	case c.Host:
 		n.Status.Stopping, n.Status.Awaited = swarmnet.StopsHost, time.Time{}
 	default:

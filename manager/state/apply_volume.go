@@ -154,8 +154,9 @@ func (x *tx) choose(name string, node swarmnet.NodeID, leaves bool) uint64 {
 // assumeWriting records whether a task may have changed its volumes, until its node reports on them.
 func (x *tx) assumeWriting(t swarmnet.Task, writing bool) {
 	uses, _ := x.s.volumesOf(t)
+	restored := t.ID != "" && t.Meta.Created < x.s.recovery().Revision // its volume may have been deleted since
 	for _, u := range uses {
-		if v, known := x.s.Volume(u.Name, t.Node); u.Writes && known {
+		if v, known := x.s.Volume(u.Name, t.Node); u.Writes && known && !(restored && v.Missing) {
 			v.Writing, v.Missing = writing, v.Missing && !writing
 			x.putVolume(v)
 		}

@@ -42,17 +42,17 @@ func spreader(v state.Shared, name string, writing bool) *swarmnet.Service {
 func latest(v state.Shared, name string) copies {
 	all := v.Copies(name)
 	chosen := where(all, func(c *swarmnet.VolumeCopy) bool { return c.Generation != 0 && !c.Outdated })
-	if held := where(chosen, v.HasWriter); held != nil {
-		return held
-	}
-	data := where(all, withData)
+	held, data := where(chosen, v.HasWriter), where(all, withData)
+	current := where(data, notOutdated)
+	exists := func(c *swarmnet.VolumeCopy) bool { return !c.Missing }
 	switch {
+	case held != nil && (current == nil || slices.ContainsFunc(held, exists)):
+		return held
 	case data == nil && spreader(v, name, false) == nil:
 		return where(where(all, v.HasSlot), notOutdated) // services that share a new volume land together
 	case len(data) > 1 && spreader(v, name, true) != nil:
 		return where(chosen, withData) // the times of a volume that is written on each node say nothing
 	}
-	current := where(data, notOutdated)
 	return where(data, func(c *swarmnet.VolumeCopy) bool {
 		return !slices.ContainsFunc(current, func(o *swarmnet.VolumeCopy) bool {
 			if c.Outdated {
