@@ -52,7 +52,8 @@ func (c cluster) browser(node string) *browser {
 			Argv: []string{"sh", "-c", `exec "$@" 3<&0 4>&1 </dev/null >/dev/null`, "sh", chromium,
 				"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
 				"--disable-component-update", "--disable-sync", "--user-data-dir=/run/chromium", "--hide-scrollbars",
-				"--no-sandbox", // commands on a node run as its root
+				"--no-sandbox",         // commands on a node run as its root
+				"--enable-auto-reload", // as on a desktop, if the request for the page itself fails
 				"--remote-debugging-pipe", "about:blank"},
 		})
 		if t.Context().Err() == nil {
@@ -72,6 +73,7 @@ func (c cluster) browser(node string) *browser {
 // devtoolsResult has the fields of all results that the tests use.
 type devtoolsResult struct {
 	TargetID, SessionID string
+	ErrorText           string
 	Data                []byte
 	Result              struct {
 		Value       any
@@ -100,10 +102,13 @@ func (b *browser) call(method string, p params) devtoolsResult {
 			Result devtoolsResult
 			Params struct {
 				Request struct{ URL string }
-				Entry   struct{ Source string }
+				Entry   struct{ Source, Level, Text, URL string }
 			}
 		}](b.t, text[:len(text)-1])
 		switch {
+		case m.Error != nil && method == "Runtime.evaluate": // the page may be loading again
+			m.Result.Result.Description = fmt.Sprint(m.Error)
+			return m.Result
 		case m.Error != nil:
 			b.t.Fatalf("%s: %v", method, m.Error)
 		case m.ID == b.calls:
@@ -112,6 +117,8 @@ func (b *browser) call(method string, p params) devtoolsResult {
 			b.requests = append(b.requests, m.Params.Request.URL)
 		case m.Method == "Runtime.exceptionThrown", m.Params.Entry.Source == "security":
 			b.t.Fatalf("the page has an error: %s", text)
+		case m.Params.Entry.Level == "error": // failed requests, too
+			b.t.Log("console:", m.Params.Entry.Text, m.Params.Entry.URL)
 		}
 	}
 }
@@ -147,7 +154,9 @@ func (b *browser) shows(selector, pattern string) time.Duration {
 
 func (b *browser) open(url string) {
 	b.t.Helper()
-	b.call("Page.navigate", params{"url": url})
+	if failure := b.call("Page.navigate", params{"url": url}).ErrorText; failure != "" {
+		b.t.Log("navigation:", failure)
+	}
 	b.await(`performance.getEntriesByName("content").length == 1`)
 }
 

@@ -2,7 +2,9 @@ package web
 
 import (
 	"compress/gzip"
+	"crypto/sha256"
 	"embed"
+	"encoding/base64"
 	"io"
 	"net/http"
 	"path"
@@ -11,6 +13,15 @@ import (
 
 //go:embed static
 var static embed.FS
+
+// inlineScriptHash returns the source expression that allows the script in index.html.
+func inlineScriptHash() string {
+	page, _ := static.ReadFile("static/index.html") // it is embedded
+	_, script, _ := strings.Cut(string(page), "<script>")
+	script, _, _ = strings.Cut(script, "</script>")
+	sum := sha256.Sum256([]byte(script))
+	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+}
 
 // serveFile serves a file of the page. Its type does not depend on the host's tables, as it would with package mime.
 func serveFile(w http.ResponseWriter, r *http.Request) {

@@ -23,9 +23,11 @@ import (
 )
 
 // policy allows only the page's own files and API. With trusted types, the browser refuses to parse any string as HTML.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
-	"require-trusted-types-for 'script'; trusted-types 'none'"
+func policy() string {
+	return "default-src 'none'; script-src 'self' " + inlineScriptHash() + "; style-src 'self'; img-src 'self'; " +
+		"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
+		"require-trusted-types-for 'script'; trusted-types 'none'"
+}
 
 // Config configures the server of the page.
 type Config struct {
@@ -82,9 +84,10 @@ func newHandler(c Config) http.Handler {
 	if c.Secret != "" {
 		next = belowSecret(c.Secret, next)
 	}
+	csp := policy()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", policy)
+		h.Set("Content-Security-Policy", csp)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
