@@ -31,7 +31,9 @@ type fakeManagers struct {
 	networks  pb.ListNetworksResponse
 	tasks     pb.ListTasksResponse
 	addresses pb.ListFloatingAddressesResponse
-	events    chan *pb.Event
+	volumes   atomic.Pointer[pb.ListClusterVolumesResponse]
+	events    chan *pb.Event // for the stream with objects
+	history   chan *pb.Event // for the stream without
 	diagnosis fakeDiagnosis
 }
 
@@ -44,7 +46,10 @@ type fakeDiagnosis struct {
 // loneBrowser starts a browser on a node without a daemon.
 func loneBrowser(t *testing.T) (cluster, *browser) {
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}
-	return c, c.browser("n1")
+	b := c.browser("n1")
+	// When the link-local address becomes valid, Chromium aborts requests. A reload would spoil counts of bytes.
+	c.awaitOutput("n1", "ip -o address show tentative | wc -l", "^0")
+	return c, b
 }
 
 // dashboardOf returns the address of a page that shows m.
@@ -145,9 +150,13 @@ func (c *fakeManagers) ListTasks(context.Context, *pb.ListTasksRequest) (*pb.Lis
 }
 
 func (c *fakeManagers) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) (err error) {
-	for err == nil && req.GetObjects() {
+	events := c.history
+	if req.GetObjects() {
+		events = c.events
+	}
+	for err == nil {
 		select {
-		case e := <-c.events:
+		case e := <-events:
 			err = stream.Send(e)
 		case <-stream.Context().Done():
 			return nil

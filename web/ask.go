@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -19,11 +20,11 @@ import (
 func (a api) trace(w http.ResponseWriter, r *http.Request) {
 	req := &pb.TraceTaskRequest{Task: r.URL.Query().Get("from"), To: r.URL.Query().Get("to")}
 	if err := a.checkTarget(r.Context(), req.GetTo()); err != nil {
-		reply(w, nil, err)
+		reply(w, r, nil, err)
 		return
 	}
 	result, err := a.diagnosis.TraceTask(r.Context(), req)
-	reply(w, result, err)
+	reply(w, r, result, err)
 }
 
 // checkTarget refuses destinations outside the cluster, so that readers of the page cannot probe other hosts from a
@@ -78,15 +79,20 @@ func (a api) diff(w http.ResponseWriter, r *http.Request) {
 	for _, f := range d.Failures {
 		lines = append(lines, "cannot be repaired: "+f.String())
 	}
-	reply(w, map[string]any{"lines": lines}, err)
+	reply(w, r, map[string]any{"lines": lines}, err)
 }
 
 // reply writes v as JSON, or the error as text.
-func reply(w http.ResponseWriter, v any, err error) {
+func reply(w http.ResponseWriter, r *http.Request, v any, err error) {
 	switch st := status.Convert(err); st.Code() {
 	case codes.OK:
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(v) //nolint:errcheck // the client has gone
+		body := io.Writer(w)
+		if z := compress(w, r); z != nil {
+			defer z.Close()
+			body = z
+		}
+		json.NewEncoder(body).Encode(v) //nolint:errcheck // the client has gone
 	case codes.InvalidArgument, codes.NotFound:
 		http.Error(w, st.Message(), http.StatusBadRequest)
 	default:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,10 +35,13 @@ type feed struct {
 	revision atomic.Uint64 // of the last read
 	objects  tables        // of the last read; used only by run
 
+	volumesStale atomic.Bool // set if the volumes may have changed since their last list began
+
 	mu      sync.Mutex
 	events  []*pb.Event
 	drift   map[string]*pb.NodeDrift // by node id
 	flows   tables
+	volumes volumes
 	tables  tables
 	changed chan struct{} // closed when tables is replaced
 }
@@ -87,6 +91,7 @@ func (f *feed) follow(ctx context.Context) error {
 	streams.Go(func() { repeat(ctx, f.followEvents) })
 	streams.Go(func() { repeat(ctx, f.followDrift) })
 	streams.Go(func() { f.followFlows(ctx) })
+	streams.Go(func() { f.followVolumes(ctx) })
 	var known findings
 	for last := (*snapshot)(nil); last == nil || !outdated.Load(); {
 		start := time.Now()
@@ -106,13 +111,14 @@ func (f *feed) follow(ctx context.Context) error {
 	return nil
 }
 
-// publish replaces the tables by objects, the flows, the events and the error of the last read.
+// publish replaces the tables by objects, the flows, the volumes, the events and the error of the last read.
 func (f *feed) publish(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	t := tables{}
 	maps.Copy(t, f.objects)
 	maps.Copy(t, f.flows)
+	t.put("volumes", "self", f.volumes.summary())
 	t.put("feed", "self", object{"error": status.Convert(err).Message()})
 	for _, e := range f.events {
 		t.put("event", fmt.Sprint(e.GetRevision(), "-", e.GetRemaining()), eventOf(e))
@@ -158,12 +164,15 @@ func (f *feed) receiveEvents(ctx context.Context, req *pb.EventsRequest) error {
 		return err
 	}
 	var events []*pb.Event
-	for {
+	for first := true; ; first = false {
 		e, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		if e.GetKind() != "endpoint" && e.GetKind() != "slot" { // the events of its task say more
+		if first || affectsVolumes(e) { // events may have been lost before the first
+			f.volumesStale.Store(true)
+		}
+		if !slices.Contains([]string{"endpoint", "slot", "volume"}, e.GetKind()) { // the events of its task say more
 			events = append(events[max(0, len(events)+1-keptEvents):], e)
 		}
 		f.update(func() { f.events = events })

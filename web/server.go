@@ -79,6 +79,8 @@ func newHandler(c Config) http.Handler {
 	// A trace sends packets, so other sites must not start one.
 	mux.Handle("POST /v1/trace", c.guarded(pb.Diagnosis_TraceTask_FullMethodName, managers.trace))
 	mux.Handle("POST /v1/diff", c.guarded(pb.Control_DiffNode_FullMethodName, managers.diff))
+	mux.Handle("GET /v1/volumes", c.guarded(pb.Control_ListClusterVolumes_FullMethodName, stream.findVolumes))
+	mux.Handle("POST /v1/sizes", c.guarded(pb.Control_ListClusterVolumes_FullMethodName, stream.measureVolumes))
 	mux.Handle("GET /", c.guarded(pb.Control_GetCluster_FullMethodName, serveFile))
 	next := http.NewCrossOriginProtection().Handler(mux)
 	if c.Secret != "" {

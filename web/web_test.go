@@ -43,6 +43,9 @@ func TestWhoMayRequestWhat(t *testing.T) {
 		{"GET", "localhost/s/v1/trace", nil, 404},
 		{"POST", "localhost/s/v1/trace", otherSite, 403},
 		{"POST", "localhost/s/v1/trace?to=web:0", nil, 400},
+		{"GET", "n1/s/v1/volumes", expired, 403},
+		{"POST", "n1/s/v1/sizes", expired, 403},
+		{"POST", "localhost/s/v1/sizes", otherSite, 403},
 		{"DELETE", "localhost/s/", nil, 405},
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, "http://"+c.url, nil)

@@ -3,12 +3,13 @@
 import { h } from "./dom.js";
 import { findingsOf } from "./findings.js";
 import { partOfMap } from "./map.js";
-import { all, changed, events, get, outage, tasksOf } from "./model.js";
+import { all, changed, events, get, outage, request, tasksOf } from "./model.js";
 import {
-  badge, blocks, count, empty, eventList, hostPort, limited, link, mono, number, onMap, portText, role, section,
+  badge, blocks, count, date, empty, eventList, hostPort, limited, link, mono, number, onMap, portText, role, section,
   spaced, table, worstFirst,
 } from "./parts.js";
 import { flows, party, trafficOf } from "./traffic.js";
+import { volumesOf } from "./volumes.js";
 
 export const views = new Map(Object.entries({ task, service, node, network, address, flows, party }));
 
@@ -29,7 +30,6 @@ export function details(kind, id, close) {
     ]);
 }
 
-const date = (ms) => ms > 0 && new Date(ms).toLocaleString();
 const facts = (rows) =>
   h("dl.facts", Object.entries(rows).map(([name, value]) => value && [h("dt", name), h("dd", [value])]));
 
@@ -39,13 +39,7 @@ let question = {};
 async function ask(about, title, path, parameters) {
   const q = question = { about: about.id, title };
   changed();
-  try {
-    const response = await fetch(`${path}?${new URLSearchParams(parameters)}`, { method: "POST" });
-    if (response.ok) q.answer = await response.json();
-    else q.error = await response.text() || response.statusText;
-  } catch {
-    q.error = "The dashboard's server does not answer.";
-  }
+  Object.assign(q, await request("POST", path, parameters));
   changed();
   requestAnimationFrame(() => document.getElementById("answer")?.scrollIntoView({ block: "nearest" }));
 }
@@ -169,6 +163,7 @@ function service(s) {
     }),
     trafficOf(s),
     ways.length > 0 && section("Reached from", ways),
+    volumesOf(s),
     tasks(s, { Node: nodeOf }),
   ];
 }
@@ -188,6 +183,7 @@ function node(n) {
       answer(n, ({ lines }) =>
         lines.length > 0 ? h("pre.mono", lines.join("\n")) : h("p.banner.good", "No differences."))),
     tasks(n, { Service: (t) => link(get("service", t.service)) }),
+    volumesOf(n),
   ];
 }
 

@@ -1,7 +1,7 @@
 // The page's copy of the cluster. objects.go describes the objects, and stream.go the messages.
 
 const silenceLimit = 10000; // ms; the server sends at least every 3 s
-const retryAfter = 1000; // ms
+export const retryAfter = 1000; // ms
 
 let tables = Object.create(null);
 let cache = new Map(); // lists and indexes, until the next change
@@ -47,6 +47,16 @@ function apply(message) {
     }
   }
   cache = new Map();
+}
+
+// request asks the server, and returns { answer } or { error }.
+export async function request(method, path, parameters) {
+  try {
+    const response = await fetch(`${path}?${new URLSearchParams(parameters)}`, { method });
+    return response.ok ? { answer: await response.json() } : { error: await response.text() || response.statusText };
+  } catch {
+    return { error: "The dashboard's server does not answer." };
+  }
 }
 
 let source, timer;

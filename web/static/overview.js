@@ -1,13 +1,14 @@
-// The overview: problems, totals, services, nodes, networks and events.
+// The overview: problems, totals, services, nodes, networks, volumes and events.
 
 import { h } from "./dom.js";
 import { problemList } from "./findings.js";
 import { map } from "./map.js";
 import { all, events, get, outage, setting, tasksOf } from "./model.js";
 import {
-  badge, blocks, count, empty, eventList, href, limited, link, meter, mono, number, onMap, portText, role, severity,
-  spaced, sum, table, worstFirst,
+  badge, blocks, card, count, empty, eventList, href, limited, link, meter, mono, number, onMap, portText, role,
+  severity, spaced, sum, table, worstFirst,
 } from "./parts.js";
+import { volumeCard } from "./volumes.js";
 
 const namedTasksUpTo = 100; // more tasks are drawn as squares
 const tasksPerNode = 120;
@@ -24,7 +25,7 @@ export function overview(query) {
     problemList(5),
     totals(),
     h("div.columns",
-      h("div.stack", services(search), addresses(search), nodes(search), networks(search)),
+      h("div.stack", services(search), addresses(search), nodes(search), networks(search), volumeCard(search)),
       eventCard(search)),
   ];
 }
@@ -42,11 +43,6 @@ function searchFor(query) {
     matches,
     task: (t) => !t.ended && matches(t, get("node", t.node)?.name, Object.values(t.addrs)),
   };
-}
-
-function card(title, note, ...content) {
-  return h("section.card", { id: title.toLowerCase(), "aria-label": title },
-    h("header", h("h2", title), h("span.dim", note)), content);
 }
 
 // listCard shows the objects of a kind that the search has found, those with problems first.

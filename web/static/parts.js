@@ -6,6 +6,7 @@ import { changed, get } from "./model.js";
 const numbers = new Intl.NumberFormat("en");
 export const number = (n) => (n < 1e9 ? numbers.format(n) : n.toExponential(1));
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+export const date = (ms) => ms > 0 && new Date(ms).toLocaleString();
 export const sum = (list, of) => list.reduce((total, x) => total + of(x), 0);
 export const hostPort = (host, port) => (!port ? host : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
 
@@ -18,6 +19,11 @@ export const empty = (text) => h("p.empty", text);
 export const role = (node) => (node.leader ? "leader" : node.role);
 
 export const section = (title, ...content) => h("section", { key: title }, h("h3", title), content);
+
+export function card(title, note, ...content) {
+  return h("section.card", { id: title.toLowerCase(), "aria-label": title },
+    h("header", h("h2", title), h("span.dim", note)), content);
+}
 
 // goTo returns the attributes of a link that changes settings without loading the page. null removes a setting.
 export function goTo(settings) {
