@@ -57,6 +57,9 @@ func copyEndOfLog(from, to string) error {
 	if err != nil {
 		return err
 	}
+	if first, ok := parseRecord(text); ok && len(text) > logFiles*LogSize-maxRecord { // it was cut
+		text = append(appendMarkAfter(nil, first.At.Add(-1)), text...)
+	}
 	return atomicfile.Write(to, text, 0o600, atomicfile.NoSync)
 }
 

@@ -57,6 +57,8 @@ type logWriter struct {
 	path string
 	file *os.File
 	size int64
+	last time.Time // of the previous record
+	lost bool      // the previous record could not be written
 
 	limits swarmnet.LogLimits
 }
@@ -99,7 +101,8 @@ func (l *logWriter) write(stream, tag string, line []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	rec := make([]byte, 0, len(line)+48)
-	rec = time.Now().UTC().AppendFormat(rec, time.RFC3339Nano)
+	now := time.Now().UTC()
+	rec = now.AppendFormat(rec, time.RFC3339Nano)
 	rec = append(rec, ' ')
 	rec = append(rec, stream...)
 	rec = append(rec, ' ')
@@ -107,19 +110,33 @@ func (l *logWriter) write(stream, tag string, line []byte) {
 	rec = append(rec, ' ')
 	rec = append(rec, line...)
 	rec = append(rec, '\n')
-	if l.size > 0 && uint64(l.size)+uint64(len(rec)) > cmp.Or(l.limits.MaxSizeBytes, LogSize) {
+	if l.size > 0 && uint64(l.size)+uint64(len(rec)+len(markContinued)) > cmp.Or(l.limits.MaxSizeBytes, LogSize) {
 		l.rotate()
 	}
-	n, _ := l.file.Write(rec)
+	if (l.size == 0 || l.lost) && !l.last.IsZero() {
+		rec = append(appendMarkAfter(nil, l.last), rec...)
+	}
+	l.last, l.lost = now, !l.put(rec)
+}
+
+// put writes all of b or nothing, because half a record would spoil the next one.
+func (l *logWriter) put(b []byte) (written bool) {
+	n, err := l.file.Write(b)
+	if err != nil {
+		_ = l.file.Truncate(l.size)
+		return false
+	}
 	l.size += int64(n)
+	return true
 }
 
 // rotate starts a new log file. If this fails, the old one is used further.
 func (l *logWriter) rotate() {
-	f, err := os.OpenFile(l.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(l.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600)
 	if err != nil {
 		return
 	}
+	l.put([]byte(markContinued))
 	for n := cmp.Or(l.limits.MaxFiles, logFiles) - 1; n > 0; n-- {
 		_ = os.Rename(olderLog(l.path, n-1), olderLog(l.path, n)) // it may not exist yet
 	}

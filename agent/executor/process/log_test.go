@@ -19,8 +19,10 @@ func readAll(t *testing.T, path string, tail int) (lines []string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	err = past(f, executor.LogQuery{Tail: tail}, func(l executor.Line) error {
-		lines = append(lines, string(l.Data))
+	err = new(logReader).past(f, executor.LogQuery{Tail: tail}, func(l executor.Line) error {
+		if string(l.Data) != gapNotice {
+			lines = append(lines, string(l.Data))
+		}
 		return nil
 	})
 	if err != nil {

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -29,7 +28,7 @@ func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQ
 	var f *os.File
 	err := os.ErrNotExist
 	if unknown == nil {
-		f, err = os.Open(logPath(h.dir))
+		f, err = openLog(logPath(h.dir))
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		f, err = e.openEnded(id)
@@ -41,8 +40,10 @@ func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQ
 		return err
 	}
 	defer func() { f.Close() }()
-	r := bufio.NewReaderSize(f, 2*maxLine)
-	err = e.read(ctx, h, f.Name(), r, &f, q, sink)
+	var lr logReader
+	if err = lr.past(f, q, sink); err == nil && q.Follow {
+		err = lr.follow(ctx, h, &f, q.Until, bounded(q, sink))
+	}
 	if errors.Is(err, errUntil) {
 		return nil
 	}
@@ -62,32 +63,56 @@ func bounded(q executor.LogQuery, sink logSink) logSink {
 	}
 }
 
-func (e *Executor) read(ctx context.Context, h *holding, path string, r *bufio.Reader, file **os.File, q executor.LogQuery, sink logSink) error {
-	if err := past(*file, q, sink); err != nil || !q.Follow {
-		return err
+// openLog opens the newest file of a log. During a rotation, that is absent for a moment.
+func openLog(path string) (*os.File, error) {
+	for pause := time.Millisecond; ; pause *= 2 {
+		f, err := os.Open(path)
+		if !errors.Is(err, os.ErrNotExist) || pause > time.Second {
+			return f, err
+		}
+		if _, older := os.Stat(olderLog(path, 1)); older != nil {
+			return nil, err
+		}
+		time.Sleep(pause)
 	}
-	sink = bounded(q, sink)
+}
+
+// nextLog opens the oldest file of a log that is newer than current. It returns nil if there is none.
+func nextLog(path string, current *os.File) (next *os.File) {
+	for n := uint32(0); ; n++ {
+		f, err := os.Open(olderLog(path, n))
+		if err != nil {
+			return next
+		}
+		if !rotated(f, current) {
+			f.Close()
+			return next
+		}
+		next.Close()
+		next = f
+	}
+}
+
+// follow passes new records to sink until the workload has ended. It replaces *file at each rotation.
+func (lr *logReader) follow(ctx context.Context, h *holding, file **os.File, until time.Time, sink logSink) error {
+	path := (*file).Name()
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
 	for {
 		ended := h.status().Phase >= executor.Ended
-		if err := drain(r, sink); err != nil {
+		next := nextLog(path, *file) // before the read, because a file with a successor is complete
+		if err := lr.drain(*file, *file, sink); err != nil {
+			next.Close()
 			return err
 		}
-		if next, err := os.Open(path); err == nil {
-			if rotated(*file, next) {
-				if err := drain(r, sink); err != nil { // lines between the last read and the rotation
-					next.Close()
-					return err
-				}
-				(*file).Close()
-				*file = next
-				r.Reset(next)
-				continue
-			}
-			next.Close()
-		}
-		if ended || !q.Until.IsZero() && time.Now().After(q.Until) {
+		switch {
+		case next != nil:
+			(*file).Close()
+			*file = next
+			continue
+		case ended && lr.continued: // the rest was removed with the workload
+			return sink(gap(lr.last))
+		case ended || !until.IsZero() && time.Now().After(until):
 			return nil
 		}
 		select {
@@ -126,7 +151,7 @@ func lastOfLog(newest *os.File, size int64) (r io.Reader, closeOlder func()) {
 }
 
 // past passes the existing lines of all files of a log to sink, limited to the last lines of the query.
-func past(newest *os.File, q executor.LogQuery, sink logSink) error {
+func (lr *logReader) past(newest *os.File, q executor.LogQuery, sink logSink) error {
 	keep := sink
 	var ring []executor.Line
 	if q.Tail > 0 {
@@ -145,7 +170,7 @@ func past(newest *os.File, q executor.LogQuery, sink logSink) error {
 	}
 	all, closeOlder := lastOfLog(newest, size)
 	defer closeOlder()
-	err := drain(bufio.NewReaderSize(all, 2*maxLine), keep)
+	err := lr.drain(all, newest, keep)
 	if err != nil && !errors.Is(err, errUntil) {
 		return err
 	}
@@ -155,42 +180,6 @@ func past(newest *os.File, q executor.LogQuery, sink logSink) error {
 		}
 	}
 	return err
-}
-
-// drain reads records up to the end of the file. Each record is written by one call, so it is always complete.
-func drain(r *bufio.Reader, sink logSink) error {
-	for {
-		line, err := r.ReadSlice('\n')
-		if errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		l, ok := parseRecord(line)
-		if !ok {
-			continue
-		}
-		if err := sink(l); err != nil {
-			return err
-		}
-	}
-}
-
-// parseRecord parses "TIME STREAM TAG TEXT\n". The text of a complete line keeps its newline.
-func parseRecord(line []byte) (l executor.Line, ok bool) {
-	f := bytes.SplitN(line, []byte{' '}, 4)
-	if len(f) != 4 {
-		return l, false
-	}
-	at, err := time.Parse(time.RFC3339Nano, string(f[0]))
-	if err != nil {
-		return l, false
-	}
-	l = executor.Line{At: at, Stderr: string(f[1]) == "stderr", Data: f[3]}
-	if string(f[2]) == "P" {
-		l.Data = l.Data[:len(l.Data)-1]
-	}
-	return l, true
 }
 
 func rotated(a, b *os.File) bool {
