@@ -35,7 +35,7 @@ func (s *localServer) Attach(stream execServer) error {
 	if err != nil {
 		return err
 	}
-	ready := func() {}
+	ready, expected := func() {}, false
 	if sb.State != swarmnet.SandboxRunning {
 		if !start.GetAwait() || taskOf(sb) != "" {
 			return notRunning(sb)
@@ -45,6 +45,11 @@ func (s *localServer) Attach(stream execServer) error {
 		defer ready()
 		if err := s.awaitStart(stream, sb, started); err != nil {
 			return err
+		}
+		select {
+		case <-started:
+			expected = true
+		default:
 		}
 	}
 	ends := &stdio{typed: make(chan []byte, 64)}
@@ -58,7 +63,7 @@ func (s *localServer) Attach(stream execServer) error {
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
-	ends.eof = joined.CloseInput
+	ends.eof, ends.exited = joined.CloseInput, joined.Exited
 	if sb.Spec.Task.TTY {
 		ends.tty, ends.terminal = true, joined.Input
 	}
@@ -70,11 +75,18 @@ func (s *localServer) Attach(stream execServer) error {
 	case joined.Input != nil && ends.terminal == nil:
 		joined.Input.Close()
 	}
+	if expected && joined.Late {
+		return status.Error(codes.DataLoss, "the daemon was too slow to attach before the first output")
+	}
 	ends.resize(start.GetSize())
 	joined.Resized()
 	ready()
 	signal := func(name string) error { return s.signal(stream.Context(), sb, name) }
-	return exit(stream, &pb.ExecExit{Code: ends.serve(stream, signalledProcess{joined.Process, signal})})
+	result := &pb.ExecExit{Code: ends.serve(stream, signalledProcess{joined.Process, signal})}
+	if !joined.Complete() {
+		result.Err = "the output is incomplete: the daemon is stopping, or the sandbox's shim was killed"
+	}
+	return exit(stream, result)
 }
 
 // awaitStart accepts an attachment, and waits until the sandbox has started, has failed to start, or is removed.

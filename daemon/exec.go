@@ -5,9 +5,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -17,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
+	"github.com/swarmnet/swarmnet/internal/drain"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -95,7 +93,9 @@ func (s *stdio) serve(stream execServer, p executor.Process) int32 {
 	go s.feed(ctx) // ends with ctx; close unblocks a Write
 	copied := s.send(stream)
 	code := p.Wait(ctx)
-	s.drain()
+	for _, r := range s.output {
+		r.End(drainTime)
+	}
 	copied.Wait()
 	return int32(code)
 }
@@ -110,14 +110,13 @@ func exit(stream execServer, result *pb.ExecExit) error {
 // stdio has both ends of a command's standard files.
 type stdio struct {
 	tty      bool
-	theirs   [3]*os.File  // the command's ends
-	terminal *os.File     // with tty, the terminal to resize
-	input    *os.File     // for the command's standard input; nil: it has none
-	eof      func() error // ends the standard input if closing input is not enough, or nil
-	typed    chan []byte  // queue for input, so that signals arrive even if the command does not read
-	ended    atomic.Bool  // the command has ended
-	output   []*os.File   // standard output, and standard error unless both are one terminal
-	mu       sync.Mutex   // held during sends, because two outputs share the stream
+	theirs   [3]*os.File     // the command's ends
+	terminal *os.File        // with tty, the terminal to resize
+	input    *os.File        // for the command's standard input; nil: it has none
+	eof      func() error    // ends the standard input if closing input is not enough, or nil
+	typed    chan []byte     // queue for input, so that signals arrive even if the command does not read
+	exited   func() bool     // see readOutput
+	output   []*drain.Reader // standard output, and standard error unless both are one terminal
 }
 
 func openStdio(start *pb.ExecStart) (s *stdio, err error) {
@@ -134,7 +133,7 @@ func openStdio(start *pb.ExecStart) (s *stdio, err error) {
 			return s, err
 		}
 		s.theirs = [3]*os.File{tty, tty, tty}
-		s.output, s.terminal = []*os.File{master}, master
+		s.output, s.terminal = []*drain.Reader{{File: master}}, master
 		if start.GetInteractive() {
 			s.input = master
 		}
@@ -157,7 +156,7 @@ func (s *stdio) openOutput() error {
 		if err != nil {
 			return err
 		}
-		s.theirs[i], s.output = w, append(s.output, r)
+		s.theirs[i], s.output = w, append(s.output, &drain.Reader{File: r})
 	}
 	return nil
 }
@@ -183,50 +182,9 @@ func (s *stdio) close() {
 			f.Close()
 		}
 	}
-	for _, f := range s.output {
-		f.Close()
+	for _, r := range s.output {
+		r.File.Close()
 	}
-}
-
-// drain limits how long output is read after the command has ended. Its child processes may keep the files open, and
-// the client does not wait for them.
-func (s *stdio) drain() {
-	s.ended.Store(true)
-	for _, f := range s.output {
-		_ = f.SetReadDeadline(time.Now().Add(drainTime))
-	}
-}
-
-// send copies the command's output to the client until it has all closed.
-func (s *stdio) send(stream execServer) *sync.WaitGroup {
-	var wg sync.WaitGroup
-	for i, f := range s.output {
-		wg.Go(func() {
-			buf := make([]byte, 32<<10)
-			for {
-				if s.ended.Load() {
-					_ = f.SetReadDeadline(time.Now().Add(drainTime)) // a slow client still gets the remaining output
-				}
-				n, err := f.Read(buf)
-				if n > 0 {
-					m := &pb.ExecResponse{Message: &pb.ExecResponse_Stdout{Stdout: buf[:n]}}
-					if i == 1 {
-						m.Message = &pb.ExecResponse_Stderr{Stderr: buf[:n]}
-					}
-					s.mu.Lock()
-					sendErr := stream.Send(m)
-					s.mu.Unlock()
-					if sendErr != nil {
-						return
-					}
-				}
-				if err != nil {
-					return // end of the output; on a terminal, this is EIO
-				}
-			}
-		})
-	}
-	return &wg
 }
 
 // take handles the client's messages. It returns nil after the last one, or an error if the client has disconnected.
@@ -281,5 +239,3 @@ func (s *stdio) feed(ctx context.Context) {
 		}
 	}
 }
-
-const drainTime = 500 * time.Millisecond

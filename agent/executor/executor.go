@@ -182,6 +182,12 @@ type Attachment struct {
 	Input *os.File
 	// CloseInput ends the standard input of the command permanently. It has no effect on a terminal.
 	CloseInput func() error
+	// Exited reports whether the command has ended. The workload ends only when the rest of its output has been read.
+	Exited func() bool
+	// Complete reports, after Wait, whether all output up to the command's end has been written to the files.
+	Complete func() bool
+	// Late means that the time for which the first output waits for an expected client was over.
+	Late bool
 }
 
 // Proc is a process of a workload. Its numbers are those of the daemon's pid namespace.

@@ -109,10 +109,11 @@ func (s State) Restart(ref, signal string, grace time.Duration, env Env) (State,
 // policy does not start it again.
 func (s State) Kill(ref string, final bool) (State, Sandbox, error) {
 	sb, err := s.Sandbox(ref)
+	starting := sb.State == swarmnet.SandboxCreated && sb.Active() // its process may run, with a client attached
 	switch {
 	case err != nil:
 		return s, sb, err
-	case sb.State != swarmnet.SandboxRunning:
+	case sb.State != swarmnet.SandboxRunning && !starting:
 		return s, sb, refuse(Refused, "sandbox %s does not run", sb.Spec.Name)
 	case !final || sb.Last:
 		return s, sb, nil

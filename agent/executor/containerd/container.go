@@ -43,7 +43,7 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 	defer cancel()
 	k := &Container{engine: New(s.Engine), id: string(s.Task.ID), cgroup: s.cgroup(), lists: new(lists)}
 	defer k.engine.Close() // most containers need no connection before their end
-	std, err := openStreams(files, s.Task.TTY)
+	std, err := openStreams(files, s.Task.TTY, mainIdle)
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func (k *Container) Exec(x executor.Exec) (*Process, error) {
 		}
 	}
 	p := &Process{engine: k.engine, container: k.id, exec: rand.Text()}
-	if p.std, err = openStreams([3]*os.File{x.Stdin, x.Stdout, x.Stderr}, x.TTY); err != nil {
+	if p.std, err = openStreams([3]*os.File{x.Stdin, x.Stdout, x.Stderr}, x.TTY, execIdle); err != nil {
 		return nil, err
 	}
 	settings.ConsoleSize = p.std.size()

@@ -7,19 +7,19 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
+
+	"github.com/swarmnet/swarmnet/internal/drain"
 )
 
+// These pauses end the output of a command that has ended, if its files stay open.
 const (
-	// drainIdle ends the output of a command that has ended, because its children may keep the files open.
-	drainIdle = time.Second
-	// drainMost bounds the wait for a reader of the rest.
-	drainMost = time.Minute
+	execIdle = time.Second      // its children may keep them
+	mainIdle = 10 * time.Second // it leaves no children, so containerd is probably just slow
 )
 
 // streams connects the standard files of a command with pipes that containerd opens by their paths in /proc. A terminal
@@ -29,12 +29,13 @@ type streams struct {
 	given        [3]*os.File // nil: unused
 	ours, theirs [3]*os.File // the ends of the pipes
 	output       sync.WaitGroup
-	ended        atomic.Bool
+	readers      []*drain.Reader
+	idle         time.Duration
 }
 
 // openStreams duplicates the files. Without tty, only pipes count.
-func openStreams(files [3]*os.File, tty bool) (*streams, error) {
-	s := &streams{tty: tty}
+func openStreams(files [3]*os.File, tty bool, idle time.Duration) (*streams, error) {
+	s := &streams{tty: tty, idle: idle}
 	for i, f := range files {
 		if st, err := f.Stat(); err != nil || tty && i == 2 || !tty && st.Mode()&fs.ModeNamedPipe == 0 {
 			continue
@@ -87,16 +88,15 @@ func (s *streams) copy() {
 	for i := 1; i < 3; i++ {
 		if s.given[i] != nil {
 			s.theirs[i].Close()
-			s.output.Go(func() { s.pass(s.given[i], s.ours[i]) })
+			r := &drain.Reader{File: s.ours[i]}
+			s.readers = append(s.readers, r)
+			s.output.Go(func() { pass(s.given[i], r) })
 		}
 	}
 }
 
-func (s *streams) pass(to, from *os.File) {
+func pass(to io.Writer, from io.Reader) {
 	for buf := make([]byte, 16<<10); ; {
-		if s.ended.Load() {
-			_ = from.SetReadDeadline(time.Now().Add(drainIdle))
-		}
 		n, err := from.Read(buf)
 		if err != nil {
 			return
@@ -117,19 +117,13 @@ func (s *streams) size() (box *specs.Box) {
 	return box
 }
 
-// close passes on the rest of the output, and closes all files.
+// close passes on the rest of the output, however slowly it is read, and closes all files.
 func (s *streams) close() {
-	closeAll := func() {
-		for _, f := range slices.Concat(s.given[:], s.ours[:], s.theirs[:]) {
-			f.Close()
-		}
+	for _, r := range s.readers {
+		r.End(s.idle)
 	}
-	s.ended.Store(true)
-	for _, f := range s.ours[1:] {
-		_ = f.SetReadDeadline(time.Now().Add(drainIdle)) // it may be nil
-	}
-	limit := time.AfterFunc(drainMost, closeAll)
 	s.output.Wait()
-	limit.Stop()
-	closeAll()
+	for _, f := range slices.Concat(s.given[:], s.ours[:], s.theirs[:]) {
+		f.Close()
+	}
 }

@@ -8,12 +8,14 @@ import (
 	"maps"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/drain"
 )
 
 // Attach implements executor.Executor.
@@ -22,22 +24,36 @@ func (e *Executor) Attach(id swarmnet.TaskID, stdout, stderr *os.File) (executor
 	if err != nil {
 		return executor.Attachment{}, err
 	}
-	x, answer, err := h.askWith(request{Op: "attach"}, writeTimeout, true, stdout, stderr)
+	x, answer, err := h.askWith(request{Op: "attach"}, execTimeout, true, stdout, stderr)
 	if err != nil {
 		closeAll(answer.files)
 		return executor.Attachment{}, err
 	}
-	a := executor.Attachment{Process: attached{x}, CloseInput: func() error { return h.ask(request{Op: "eof"}, writeTimeout) }}
+	p := &attached{execution: x}
+	a := executor.Attachment{
+		Process: p, Exited: h.exited, Complete: func() bool { return p.complete },
+		CloseInput: func() error { return h.ask(request{Op: "eof"}, writeTimeout) },
+		Late:       time.Since(h.record().StartedAt) >= expectTime,
+	}
 	if len(answer.files) == 1 {
 		a.Input = answer.files[0]
 	}
 	return a, nil
 }
 
-// attached is an attachment to a workload.
-type attached struct{ execution }
+// exited reports whether the command has ended. Older shims say so only for containers.
+func (h *holding) exited() bool {
+	rec := h.record()
+	return rec.Exiting || rec.Phase >= executor.Ended || rec.PID > 0 && syscall.Kill(rec.PID, 0) == syscall.ESRCH
+}
 
-func (a attached) Signal(name string) error {
+// attached is an attachment to a workload.
+type attached struct {
+	execution
+	complete bool
+}
+
+func (a *attached) Signal(name string) error {
 	sig, err := parseSignal(name)
 	if err != nil {
 		return err
@@ -45,10 +61,11 @@ func (a attached) Signal(name string) error {
 	return a.h.ask(request{Op: "signal", Signal: int(sig)}, writeTimeout)
 }
 
-func (a attached) Wait(ctx context.Context) int {
+func (a *attached) Wait(ctx context.Context) int {
 	select {
 	case code := <-a.exit:
-		return code
+		a.complete = code != noStatus
+		return orKilled(code)
 	case <-ctx.Done():
 		a.h.forget(a.seq) // the shim notices this at its next write
 		return 0
@@ -57,7 +74,7 @@ func (a attached) Wait(ctx context.Context) int {
 
 const (
 	backlogTime = 10 * time.Second
-	backlogSize = 64 << 10
+	backlogSize = 32 << 10 // fits into a pipe whose pages are half full
 )
 
 // listeners are the attached clients, which receive the output of the command. The first output of an interactive
@@ -68,7 +85,8 @@ type listeners struct {
 	backlog []chunk
 	kept    int // size of backlog in octets
 	keep    bool
-	writing int // number of Writes in progress
+	writing int  // number of Writes in progress
+	wrote   bool // a Write has ended since the last call of busy
 }
 
 type chunk struct {
@@ -104,6 +122,8 @@ func (s stream) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	if o.keep && o.kept+len(b) <= backlogSize {
 		o.backlog, o.kept = append(o.backlog, chunk{s.i, bytes.Clone(b)}), o.kept+len(b)
+	} else {
+		o.keep, o.backlog = false, nil // a gap would follow it
 	}
 	to := maps.Clone(o.to)
 	o.writing++
@@ -117,17 +137,20 @@ func (s stream) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.writing--
+	o.wrote = true
 	for _, key := range failed {
 		o.remove(key)
 	}
 	return len(b), nil
 }
 
-// busy reports whether an attached client has not read all output yet.
-func (o *listeners) busy() bool {
+// busy reports whether an attached client may not have got all output of the sources yet.
+func (o *listeners) busy(sources []*os.File) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.writing > 0 && len(o.to) > 0
+	wrote := o.wrote
+	o.wrote = false
+	return len(o.to) > 0 && (wrote || o.writing > 0 || slices.ContainsFunc(sources, drain.Unread))
 }
 
 // remove removes a client. The caller holds the lock.

@@ -48,7 +48,10 @@ type shimSpec struct {
 var errStoppedEarly = errors.New("stopped before its command was started")
 
 // copying copies the standard output and error of a command to the log.
-type copying struct{ sync.WaitGroup }
+type copying struct {
+	sync.WaitGroup
+	from []*os.File
+}
 
 // wait waits until both have ended, at most for d, because a process outside the namespace may keep a pipe open.
 func (o *copying) wait(d time.Duration) (ended bool) {
@@ -94,7 +97,7 @@ func (s *shim) start(children *os.Root) (*copying, int, error) {
 
 // copyOutput connects the standard files with the log and attached clients. The caller holds the lock.
 func (s *shim) copyOutput(f standard) *copying {
-	o := &copying{}
+	o := &copying{from: f.output}
 	s.input = f.input
 	s.out.open(s.spec.Stdin || s.spec.TTY)
 	for i, r := range f.output {

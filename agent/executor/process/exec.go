@@ -36,6 +36,16 @@ type execution struct {
 	exit <-chan int
 }
 
+// noStatus replaces an exit status if the connection to the shim has ended first.
+const noStatus = -1
+
+func orKilled(code int) int {
+	if code == noStatus {
+		return 128 + int(syscall.SIGKILL)
+	}
+	return code
+}
+
 func (x *execution) Signal(name string) error {
 	sig, err := parseSignal(name)
 	if err != nil {
@@ -51,7 +61,7 @@ func (x execution) Resized() {
 func (x *execution) Wait(ctx context.Context) int {
 	select {
 	case code := <-x.exit:
-		return code
+		return orKilled(code)
 	case <-ctx.Done():
 	}
 	// If the caller stops waiting, the command is killed. The end of its terminal or input has already told it to
@@ -59,7 +69,7 @@ func (x *execution) Wait(ctx context.Context) int {
 	if err := x.Signal("SIGKILL"); err != nil && !errors.Is(err, errGone) {
 		return 128 + int(syscall.SIGKILL)
 	}
-	return <-x.exit // the shim sends the status, or its end does
+	return orKilled(<-x.exit) // the shim sends the status, or its end does
 }
 
 // execKey identifies a command of exec by the client and the number of its request.

@@ -80,6 +80,9 @@ func (h *holding) follow(changed func()) {
 	for {
 		var m message
 		files, err := receive(h.conn, &m, maxMessage)
+		if errors.Is(err, syscall.ECONNRESET) { // the shim has left a request unread; its last messages follow
+			continue
+		}
 		h.mu.Lock()
 		switch {
 		case h.closing:
@@ -150,7 +153,7 @@ func (h *holding) release() {
 	}
 	for seq, ch := range h.execs {
 		delete(h.execs, seq)
-		ch <- 128 + int(syscall.SIGKILL)
+		ch <- noStatus
 	}
 	if h.conn != nil {
 		h.conn.Close()

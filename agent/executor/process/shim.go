@@ -30,9 +30,6 @@ const releaseArg = "release"
 // listenerFD is the control socket. It already listens, so the daemon can connect before the shim is ready.
 const listenerFD = 3
 
-// drainMost bounds the wait for attached clients that read slowly.
-const drainMost = time.Minute
-
 // shim runs a workload. Without a container, it is process 1 of its pid namespace.
 type shim struct {
 	spec shimSpec
@@ -188,7 +185,11 @@ func (s *shim) run() error {
 // endAfter ends the shim when the output of the command has been passed on.
 func (s *shim) endAfter(output *copying, code int, why string) {
 	s.awaitClients()
-	for since := time.Now(); !output.wait(2*time.Second) && s.out.busy() && time.Since(since) < drainMost; {
+	for !output.wait(2*time.Second) && s.out.busy(output.from) {
+		s.mu.Lock()
+		s.rec.Exiting = true // the daemon then takes the rest
+		s.tell()
+		s.mu.Unlock()
 	}
 	s.out.end(func(key execKey) { s.say(key.client, message{Exec: key.seq, Code: code}) })
 	s.end(code, why)

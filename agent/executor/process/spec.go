@@ -37,9 +37,9 @@ type record struct {
 	Stopping  bool           `json:"stopping,omitempty"`
 	OOMKilled bool           `json:"oom_killed,omitempty"`
 	Fenced    bool           `json:"fenced,omitempty"`
+	Exiting   bool           `json:"exiting,omitempty"` // it has ended, and its exit status is awaited
 	// For containers:
 	StopSignal string `json:"stop_signal,omitempty"` // of the image
-	Exiting    bool   `json:"exiting,omitempty"`     // it has ended, and its exit status is awaited
 
 	Image *executor.ImageSettings `json:"image,omitempty"`
 }
