@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -34,6 +35,8 @@ func (c *call) attachContainer(api nodeAPI, b box) error {
 	if err != nil {
 		return err
 	}
+	delivered := sync.OnceFunc(c.attached.begin(b.ID))
+	defer delivered()
 	conn, in, err := c.hijack(t.contentType(c.minor))
 	if err != nil {
 		return err
@@ -44,6 +47,7 @@ func (c *call) attachContainer(api nodeAPI, b box) error {
 		return nil
 	}
 	t.run(ctx, in, keys)
+	delivered() // hangUp waits for the client, which may wait for the status
 	return nil
 }
 

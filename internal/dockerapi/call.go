@@ -22,6 +22,8 @@ type call struct {
 	ops   ops.Client
 	minor int  // of the version that the client speaks
 	begun bool // the status was sent, or the connection was taken over
+
+	attached *deliveries // of all calls
 }
 
 func (c *call) Unwrap() http.ResponseWriter { return c.ResponseWriter }

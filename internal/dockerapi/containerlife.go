@@ -134,12 +134,16 @@ func (c *call) waitContainer(api nodeAPI) error {
 	}
 	w := c.stream("application/json")
 	code := b.Status.ExitCode
+	over := until == container.WaitConditionNotRunning && !b.active()
 	switch {
-	case until == container.WaitConditionNotRunning && !b.active():
+	case over:
 	case b.Service != "":
 		code, err = c.awaitTask(api, b, until)
 	default:
 		code, err = awaitEvent(events, b, until)
+	}
+	if err == nil && !over {
+		err = c.attached.await(c.ctx, b.ID)
 	}
 	out := container.WaitResponse{StatusCode: int64(code)}
 	if err != nil {

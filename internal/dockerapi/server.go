@@ -1,4 +1,4 @@
-// Package dockerapi serves Docker's Engine API as a client of the gRPC API. It has no state and no rights of its own:
+// Package dockerapi serves Docker's Engine API as a client of the gRPC API. It stores nothing and has no rights:
 // each gRPC call gets the context of its HTTP request, which names the caller.
 package dockerapi
 
@@ -39,9 +39,10 @@ func Handler(client ops.Client) http.Handler {
 			c.finish(r.serve(c))
 		})
 	}
+	attached := new(deliveries)
 	versioned := regexp.MustCompile(`^/v(\d{1,4})\.(\d{1,4})(/.*)$`)
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		c := &call{ResponseWriter: w, ctx: req.Context(), ops: client, minor: newestMinor}
+		c := &call{ResponseWriter: w, ctx: req.Context(), ops: client, minor: newestMinor, attached: attached}
 		w.Header().Set("Api-Version", apiVersion(newestMinor))
 		w.Header().Set("Ostype", "linux")
 		w.Header().Set("Server", "swarmnet")

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -48,6 +51,7 @@ func (t talk) copyOutput() {
 	for {
 		m, err := t.stream.Recv()
 		if err != nil {
+			t.reportEnd(err)
 			return
 		}
 		if why := m.GetExit().GetErr(); why != "" {
@@ -56,6 +60,13 @@ func (t talk) copyOutput() {
 		if cmp.Or(err, t.write(false, m.GetStdout()), t.write(true, m.GetStderr())) != nil {
 			return
 		}
+	}
+}
+
+// reportEnd tells a client that reads frames if the stream has broken. It then fails with this text.
+func (t talk) reportEnd(err error) {
+	if t.w != nil && !t.tty && err != io.EOF && status.Code(err) != codes.Canceled {
+		_, _ = t.w.Write(frame(frameError, []byte("the output is incomplete: "+ops.Message(err))))
 	}
 }
 
