@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -26,7 +26,7 @@ func (a *app) attachCmd() *cobra.Command {
 		Long: `Show the output of a running sandbox of this node, or of a service's task, from now on. If the
 sandbox was made with -i, standard input is passed on, and with -t the terminal. Signals are passed
 on, too. The exit status is that of the sandbox's command. On a terminal, Ctrl-P Ctrl-Q detaches,
-and the command keeps running.
+and the command keeps running. While attached, the command waits for a slow reader.
 
 Like docker attach, with these differences:
   - If standard input ends, it ends for the command, too.
@@ -35,7 +35,8 @@ Like docker attach, with these differences:
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, local, err := a.ops().Sandbox(cmd.Context(), args[0])
 			if err == nil {
-				err = a.follow(cmd.Context(), local, s, following{interactive: s.Spec.Task.Stdin && !noStdin, detachable: true, fromNow: true})
+				f := following{interactive: s.Spec.Task.Stdin && !noStdin, detachable: true}
+				err = a.follow(cmd.Context(), local, s, f)
 			}
 			return ownFailures(err)
 		}}
@@ -48,77 +49,58 @@ Like docker attach, with these differences:
 type following struct {
 	interactive bool // pass standard input on
 	detachable  bool // Ctrl-P Ctrl-Q detaches
-	fromNow     bool // skip the earlier output of this run
-	before      int  // octets of output from earlier runs, which are skipped
+	start       bool // start the sandbox once its output is attached
 	remove      bool // remove the sandbox when it has ended
 }
 
 // follow shows the output of a sandbox, passes signals on, and returns the exit status of its command.
 func (a *app) follow(ctx context.Context, local pb.LocalClient, s sandboxInfo, f following) error {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the command handles interrupts
-	defer cancel()
-	task := s.Spec.Task
-	err := errAlreadyEnded
-	if f.fromNow || task.Stdin || task.TTY {
-		err = a.join(ctx, local, s, f)
+	task, ref := s.Spec.Task, &pb.ObjectRef{Ref: string(s.ID)}
+	c := conversation{
+		open:       func(ctx context.Context) (pb.Local_ExecClient, error) { return local.Attach(ctx) },
+		start:      &pb.ExecStart{Ref: ref.Ref, Tty: task.TTY, Interactive: f.interactive, Await: f.start},
+		detachable: f.detachable && f.interactive && task.TTY,
 	}
-	switch {
-	case errors.Is(err, errDetached):
-		fmt.Fprintf(a.stderr, "\r\n%s goes on: `swarmnet attach %s` takes part again\r\n", s.Spec.Name, s.Spec.Name)
-		return nil
-	case errors.Is(err, errAlreadyEnded) && !f.fromNow:
-		err = a.followLog(ctx, local, s, f.before)
-	}
-	if err != nil {
-		return err
-	}
-	m, err := local.WaitSandbox(ctx, &pb.ObjectRef{Ref: string(s.ID)})
-	if err != nil {
-		return err
-	}
-	if s, err = ops.SandboxFrom(m); err != nil {
-		return err
-	}
-	if f.remove { // reached only if the sandbox has ended, not if the connection to the daemon was lost
-		if err := ops.RemoveSandbox(ctx, local, s.ID); err != nil {
+	if f.start {
+		c.launch = func() error {
+			_, err := local.StartSandbox(ctx, ref)
 			return err
 		}
 	}
-	return ended(s)
-}
-
-var (
-	errDetached     = errors.New("detached")
-	errAlreadyEnded = errors.New("the command has ended already")
-)
-
-// join attaches to a sandbox until its command ends.
-func (a *app) join(ctx context.Context, local pb.LocalClient, s sandboxInfo, f following) error {
-	task := s.Spec.Task
-	err := a.talk(ctx, conversation{
-		open:  func(ctx context.Context) (pb.Local_ExecClient, error) { return local.Attach(ctx) },
-		start: &pb.ExecStart{Ref: string(s.ID), Tty: task.TTY, Interactive: f.interactive}, detachable: f.detachable && f.interactive && task.TTY,
-	})
-	var st exitStatus
-	switch {
-	case errors.As(err, &st):
-		return nil // the caller reads the final status, which has more details
-	case status.Code(err) == codes.FailedPrecondition && !f.fromNow:
-		return errAlreadyEnded
-	}
-	return err
-}
-
-// followLog copies the log of a sandbox, without the first before octets, until the sandbox ends.
-func (a *app) followLog(ctx context.Context, local pb.LocalClient, s sandboxInfo, before int) error {
-	stopSignals := forwardSignals(ctx, func(ctx context.Context, name string) error {
-		_, err := local.SignalSandbox(ctx, &pb.SignalSandboxRequest{Ref: string(s.ID), Signal: name})
+	exit, err := a.talk(ctx, c)
+	if errors.Is(err, errDetached) {
+		fmt.Fprintf(a.stderr, "\r\n%s goes on: `swarmnet attach %s` takes part again\r\n", s.Spec.Name, s.Spec.Name)
+		return nil
+	} else if err != nil {
 		return err
-	})
-	defer stopSignals()
-	out, errOut := skipping(before, a.stdout, a.stderr)
-	return copyLogs(ctx, local, &pb.LogsRequest{Task: string(s.ID), Follow: true}, plainLines(out, errOut))
+	}
+	if s.Service != "" || task.Restart.Condition != swarmnet.RestartNone { // the next run may have begun
+		return exitOf(exit)
+	}
+	return cmp.Or(awaitEnd(context.WithoutCancel(ctx), local, ref, exit, f.remove), exitOf(exit))
 }
+
+// awaitEnd waits until the daemon has recorded the end of a sandbox, and removes it on request. It returns the recorded
+// status, which has more details, unless exit has a reason of its own.
+func awaitEnd(ctx context.Context, local pb.LocalClient, ref *pb.ObjectRef, exit *pb.ExecExit, remove bool) error {
+	if exit.GetErr() != "" && !remove {
+		return nil
+	}
+	var s sandboxInfo
+	m, err := local.WaitSandbox(ctx, ref)
+	if err == nil {
+		s, err = ops.SandboxFrom(m)
+	}
+	if err == nil && remove {
+		err = ops.RemoveSandbox(ctx, local, s.ID)
+	}
+	if exit.GetErr() != "" || ops.IsNotFound(err) { // it may have been removed while its last output was read
+		return nil
+	}
+	return cmp.Or(err, ended(s))
+}
+
+var errDetached = errors.New("detached")
 
 // ended converts the status of a sandbox to the exit status of this program. It prints an error only if the command
 // could not be run, because otherwise the command's own output explains the failure.
@@ -189,35 +171,4 @@ func copyLogs(ctx context.Context, local pb.LocalClient, req *pb.LogsRequest, si
 			return err
 		}
 	}
-}
-
-// outputSize returns the length of the output of a sandbox so far, in bytes.
-func outputSize(ctx context.Context, local pb.LocalClient, id string) (int, error) {
-	n := 0
-	err := copyLogs(ctx, local, &pb.LogsRequest{Task: id}, func(c *pb.LogChunk) error { n += len(c.GetData()); return nil })
-	return n, err
-}
-
-// skipper drops the first *left bytes. Several writers can share the counter.
-type skipper struct {
-	left *int
-	w    io.Writer
-}
-
-// skipping returns writers that drop the first n bytes, counted over both.
-func skipping(n int, stdout, stderr io.Writer) (out, errOut io.Writer) {
-	if n == 0 {
-		return stdout, stderr
-	}
-	return skipper{&n, stdout}, skipper{&n, stderr}
-}
-
-func (s skipper) Write(b []byte) (int, error) {
-	drop := min(*s.left, len(b))
-	*s.left -= drop
-	if drop == len(b) {
-		return len(b), nil
-	}
-	n, err := s.w.Write(b[drop:])
-	return drop + n, err
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"os"
 
@@ -70,8 +71,9 @@ Like docker exec, with these differences:
 
 // exec runs a command in a sandbox and waits until it ends.
 func (a *app) exec(ctx context.Context, local pb.LocalClient, e execution) error {
-	return a.talk(ctx, conversation{
+	exit, err := a.talk(ctx, conversation{
 		open:  func(ctx context.Context) (pb.Local_ExecClient, error) { return local.Exec(ctx) },
 		start: &pb.ExecStart{Ref: e.ref, Command: e.command, Env: e.env, Dir: e.dir, User: e.user, Tty: e.tty, Interactive: e.interactive},
 	})
+	return cmp.Or(err, exitOf(exit))
 }

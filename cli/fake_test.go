@@ -39,22 +39,23 @@ type fake struct {
 	nets      []*pb.Network
 	output    []*pb.LogChunk
 	cluster   *fakeCluster // nil: outside any cluster
-	// hold blocks the command "hold" until it gets a signal. holding is true while it blocks.
-	hold    chan struct{}
+	// hold makes Attach wait for a signal, like the command "hold". holding is true meanwhile.
+	hold    bool
 	holding bool
 	diffs   []*pb.NodeDiff
-	ended   bool // the command ends before a client can attach
+	started chan struct{} // closed by StartSandbox, if an Attach awaits that
 }
 
-// await blocks a command until it gets a signal.
-func (f *fake) await(ctx context.Context) {
+// awaitSignal blocks a command until it gets a signal.
+func (f *fake) awaitSignal(s grpc.BidiStreamingServer[pb.ExecRequest, pb.ExecResponse]) error {
 	f.mu.Lock()
 	f.holding = true
 	f.mu.Unlock()
-	select {
-	case <-f.hold:
-	case <-ctx.Done():
+	m, err := s.Recv()
+	if err == nil {
+		f.note("Signal", m)
 	}
+	return err
 }
 
 // fakeCluster is the control API of the fake.
@@ -192,14 +193,17 @@ func (f *fake) CreateSandbox(_ context.Context, r *pb.CreateSandboxRequest) (*pb
 
 func (f *fake) StartSandbox(_ context.Context, r *pb.ObjectRef) (*pb.Sandbox, error) {
 	f.note("StartSandbox", r)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.started != nil {
+		close(f.started)
+		f.started = nil
+	}
 	return &pb.Sandbox{Id: r.GetRef()}, nil
 }
 
 func (f *fake) StopSandbox(_ context.Context, r *pb.StopSandboxRequest) (*pb.Sandbox, error) {
 	f.note("StopSandbox", r)
-	if f.hold != nil {
-		close(f.hold)
-	}
 	return &pb.Sandbox{}, nil
 }
 
@@ -215,9 +219,6 @@ func (f *fake) RestartSandbox(_ context.Context, r *pb.StopSandboxRequest) (*pb.
 
 func (f *fake) SignalSandbox(_ context.Context, r *pb.SignalSandboxRequest) (*pb.Sandbox, error) {
 	f.note("SignalSandbox", r)
-	if f.hold != nil {
-		close(f.hold)
-	}
 	return &pb.Sandbox{}, nil
 }
 
@@ -233,16 +234,27 @@ func (f *fake) Top(context.Context, *pb.ObjectRef) (*pb.TopResponse, error) {
 	}}, nil
 }
 
-// Attach behaves like an Exec of cat in a sandbox that ends with status 3. In the sandbox "ended", the command has
-// ended already.
+// Attach behaves like an Exec of cat in a sandbox that ends with status 3.
 func (f *fake) Attach(s grpc.BidiStreamingServer[pb.ExecRequest, pb.ExecResponse]) error {
 	first, err := s.Recv()
 	if err != nil {
 		return err
 	}
 	f.note("Attach", first)
-	if f.ended {
-		return status.Error(codes.FailedPrecondition, "the task has ended")
+	if first.GetStart().GetAwait() {
+		started := make(chan struct{})
+		f.mu.Lock()
+		f.started = started
+		f.mu.Unlock()
+		if err := s.SendHeader(nil); err != nil {
+			return err
+		}
+		<-started
+	}
+	if f.hold {
+		if err := f.awaitSignal(s); err != nil {
+			return err
+		}
 	}
 	if err := s.Send(&pb.ExecResponse{Message: &pb.ExecResponse_Stdout{Stdout: []byte("prompt\n")}}); err != nil {
 		return err
@@ -290,14 +302,7 @@ func (f *fake) DisconnectNetwork(_ context.Context, r *pb.DisconnectNetworkReque
 
 func (f *fake) Logs(r *pb.LogsRequest, s grpc.ServerStreamingServer[pb.LogChunk]) error {
 	f.note("Logs", r)
-	if f.hold != nil {
-		f.await(s.Context())
-	}
-	output := f.output
-	if r.GetFollow() && r.GetTask() == "cccccccccccc0000000000000" { // the sandbox was restarted, and its output continues
-		output = append(output, &pb.LogChunk{Data: []byte("again\n")})
-	}
-	for _, c := range output {
+	for _, c := range f.output {
 		if err := s.Send(c); err != nil {
 			return err
 		}
@@ -320,14 +325,9 @@ func (f *fake) Exec(s grpc.BidiStreamingServer[pb.ExecRequest, pb.ExecResponse])
 	case "fail":
 		exit.Code = 4
 	case "hold":
-		f.mu.Lock()
-		f.holding = true
-		f.mu.Unlock()
-		m, err := s.Recv()
-		if err != nil {
+		if err := f.awaitSignal(s); err != nil {
 			return err
 		}
-		f.note("Signal", m)
 	}
 	if err := echo(s, first.GetStart().GetInteractive()); err != nil {
 		return err

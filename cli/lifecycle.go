@@ -2,12 +2,12 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -45,7 +45,7 @@ func (a *app) startCmd() *cobra.Command {
 left alone.
 
 Like docker start. -a shows the output of one sandbox, passes signals on, and ends with its exit
-status, like run.`,
+status, like run. If the sandbox runs already, -a shows its output from now on, like attach.`,
 		Example: "  swarmnet start db\n  swarmnet start -ai shell",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (attach || interactive) && len(args) > 1 {
@@ -76,16 +76,15 @@ func (a *app) startAttached(ctx context.Context, local pb.LocalClient, ref strin
 	if interactive && !s.Spec.Task.Stdin {
 		return fmt.Errorf("the standard input of sandbox %s is not open: it was made without -i", s.Spec.Name)
 	}
-	f := following{interactive: interactive, detachable: !s.Spec.AutoRemove} // if the sandbox runs already, its output is shown from the beginning
-	if notRunning(s) && s.State != swarmnet.SandboxCreated {
-		if f.before, err = outputSize(ctx, local, string(s.ID)); err != nil {
-			return err
-		}
-	}
-	if _, err := local.StartSandbox(ctx, &pb.ObjectRef{Ref: string(s.ID)}); err != nil {
+	if s.Service != "" { // the daemon explains why it does not start tasks
+		_, err := local.StartSandbox(ctx, &pb.ObjectRef{Ref: string(s.ID)})
 		return err
 	}
-	return a.follow(ctx, local, s, f)
+	err = a.follow(ctx, local, s, following{start: true, interactive: interactive, detachable: !s.Spec.AutoRemove})
+	if failed, ok := errors.AsType[notStarted](err); ok {
+		return failed.error
+	}
+	return err
 }
 
 func (a *app) rmCmd() *cobra.Command {

@@ -39,6 +39,9 @@ command running, but not with --rm. When the command ends for the first time, ru
 exit status. The status is 125 if swarmnet itself fails, 126 if the command cannot be run, and 127
 if it is not found.
 
+No output is lost: the command waits for a slow reader. If the output is cut off, for example by a
+restart of the daemon, run says so and fails.
+
 Like docker run, with these differences:
   - The image is named by --image, and needs containerd.
   - Without it, COMMAND is a program on this host. It sees the host's files, except for its own /dev,
@@ -129,7 +132,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if err != nil {
 		return cid.discard(err)
 	}
-	s, err := ops.StartSandbox(ctx, local, spec)
+	s, err := ops.CreateSandbox(ctx, local, spec, f.detach)
 	if err != nil {
 		return cid.discard(err)
 	}
@@ -144,7 +147,13 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 		fmt.Fprintln(a.stdout, s.ID)
 		return nil
 	}
-	return a.follow(ctx, local, s, following{interactive: in.Stdin, detachable: !f.remove, remove: f.remove})
+	how := following{start: true, interactive: in.Stdin, detachable: !f.remove, remove: f.remove}
+	err = a.follow(ctx, local, s, how)
+	if failed, ok := errors.AsType[notStarted](err); ok {
+		_ = ops.RemoveSandbox(ctx, local, s.ID) // the reason of the failure matters more
+		return cid.discard(failed.error)
+	}
+	return err
 }
 
 // cidFile is the file of --cidfile, or nil.
@@ -175,12 +184,13 @@ func (c *cidFile) write(id string) error {
 	return nil
 }
 
-// discard removes the file because its sandbox was not created.
+// discard removes the file because its sandbox was not started.
 func (c *cidFile) discard(why error) error {
 	if c == nil {
 		return why
 	}
-	return errors.Join(why, c.Close(), os.Remove(c.Name()))
+	c.Close() // write may have done so
+	return errors.Join(why, os.Remove(c.Name()))
 }
 
 // ownFailures gives an error of swarmnet the exit status ownFailure. The exit status of the sandbox's command is

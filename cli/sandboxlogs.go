@@ -70,7 +70,8 @@ func (a *app) logsCmd() *cobra.Command {
 	var f logFlags
 	cmd := &cobra.Command{Use: "logs NAME", Short: "Show the output of a sandbox of this node", Args: exactly("NAME"), ValidArgsFunction: a.completeSandboxes(1, nil),
 		Long: `Show the output of a sandbox of this node, or of a service's task. Standard output and standard
-error stay separate. About the last two MiB are kept, also when the sandbox restarts.
+error stay separate. About the last two MiB are kept, also when the sandbox restarts. Where
+lines are missing, a line on standard error says so.
 
 Like docker logs, but without --details. If the sandbox has a terminal, its lines contain what the
 terminal received.`,

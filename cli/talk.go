@@ -2,25 +2,32 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/term"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // execStream is the client side of Exec and Attach. Several goroutines may send.
 type execStream struct {
 	pb.Local_ExecClient
-	mu sync.Mutex
+	mu    sync.Mutex
+	heard atomic.Bool // a response has arrived, so the command has started
 }
 
 func (s *execStream) send(m *pb.ExecRequest) error {
@@ -34,23 +41,27 @@ type conversation struct {
 	open       func(context.Context) (pb.Local_ExecClient, error)
 	start      *pb.ExecStart
 	detachable bool
+	launch     func() error // starts the command after the daemon has accepted the call; may be nil
 }
 
+// notStarted is the error of a conversation whose command could not be launched.
+type notStarted struct{ error }
+
 // talk runs a conversation until the command ends. If the command has a terminal, this program's terminal is used.
-func (a *app) talk(ctx context.Context, c conversation) error {
+func (a *app) talk(ctx context.Context, c conversation) (*pb.ExecExit, error) {
 	// The command handles interrupts, so they must not end ctx.
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
 	if c.start.GetTty() {
 		restore, err := a.handOver(c.start)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		defer restore()
 	}
 	client, err := c.open(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	stream := &execStream{Local_ExecClient: client}
 	stream.mu.Lock() // signals are sent after the start message
@@ -61,22 +72,45 @@ func (a *app) talk(ctx context.Context, c conversation) error {
 	stream.mu.Unlock()
 	defer stopSignals()
 	if err != nil && !errors.Is(err, io.EOF) { // for io.EOF, Recv returns the reason
-		return err
+		return nil, err
 	}
 	if c.start.Size != nil {
 		defer a.followSize(ctx, stream)()
 	}
-	var keys detachKeys
 	if c.start.GetInteractive() {
 		go func() { // returns when standard input ends, at the latest with the program
-			if a.feed(stream, c.detachable, &keys) {
-				cancel()
+			if err := a.feed(stream, c.detachable); err != nil {
+				cancel(err)
 			}
 		}()
 	}
-	err = a.collect(stream)
-	if keys.seen.Load() {
-		return errDetached
+	var launching errgroup.Group
+	if c.launch != nil {
+		if accepted, _ := stream.Header(); accepted == nil {
+			_, err := stream.Recv()
+			return nil, notStarted{cmp.Or(context.Cause(ctx), refusedAwait(err))}
+		}
+		launching.Go(func() error { // beside collect, because a command may write much before it is ready
+			err := c.launch()
+			if err != nil && !stream.heard.Load() {
+				cancel(err)
+			}
+			return err
+		})
+	}
+	exit, err := a.collect(stream)
+	if !stream.heard.Load() {
+		if err := launching.Wait(); err != nil {
+			return nil, notStarted{err}
+		}
+	}
+	return exit, cmp.Or(context.Cause(ctx), err)
+}
+
+// refusedAwait explains why a daemon does not attach before a start. Those below feature level 4 cannot.
+func refusedAwait(err error) error {
+	if strings.Contains(ops.Message(err), "does not run: start it") {
+		return errors.New("the daemon is older than this command, and could lose output: restart it with this version")
 	}
 	return err
 }
@@ -103,36 +137,44 @@ func (a *app) handOver(start *pb.ExecStart) (restore func(), err error) {
 }
 
 // collect copies the command's output until the command ends, and returns its exit status.
-func (a *app) collect(stream *execStream) error {
+func (a *app) collect(stream *execStream) (*pb.ExecExit, error) {
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return errors.New("the daemon ended the session without the command's status: was it stopped? try again")
+			err = errors.New("the daemon ended the session without the command's status: was it stopped? try again")
 		}
-		if err != nil {
-			return err
+		if err != nil && !stream.heard.Load() {
+			return nil, err
 		}
+		if status.Code(err) == codes.Unavailable {
+			err = errors.New("the connection to the daemon has ended; `swarmnet ps` shows whether the sandbox runs on")
+		}
+		stream.heard.Store(true)
 		switch m := m.GetMessage().(type) {
 		case *pb.ExecResponse_Stdout:
 			_, err = a.stdout.Write(m.Stdout)
 		case *pb.ExecResponse_Stderr:
 			_, err = a.stderr.Write(m.Stderr)
 		case *pb.ExecResponse_Exit:
-			code := int(m.Exit.GetCode())
-			switch {
-			case m.Exit.GetErr() != "" && code == 0:
-				return errors.New(m.Exit.GetErr())
-			case m.Exit.GetErr() != "":
-				return exitError{errors.New(m.Exit.GetErr()), code}
-			case code != 0:
-				return exitStatus(code)
-			}
-			return nil
+			return m.Exit, nil
 		}
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("the output is incomplete: %s", explain(err))
 		}
 	}
+}
+
+// exitOf converts the end of a command to the exit status of this program.
+func exitOf(exit *pb.ExecExit) error {
+	switch code := int(exit.GetCode()); {
+	case exit.GetErr() != "" && code == 0:
+		return errors.New(exit.GetErr())
+	case exit.GetErr() != "":
+		return exitError{errors.New(exit.GetErr()), code}
+	case code != 0:
+		return exitStatus(code)
+	}
+	return nil
 }
 
 // detachKeys detects Ctrl-P Ctrl-Q in the input.
@@ -160,9 +202,10 @@ func (k *detachKeys) pass(in []byte) []byte {
 	return out
 }
 
-// feed passes standard input on. It reports whether Ctrl-P Ctrl-Q was typed.
-func (a *app) feed(stream *execStream, detachable bool, keys *detachKeys) bool {
-	buf := make([]byte, 32<<10)
+// feed passes standard input on. It returns errDetached if Ctrl-P Ctrl-Q was typed.
+func (a *app) feed(stream *execStream, detachable bool) error {
+	var keys detachKeys
+	buf, terminal := make([]byte, 32<<10), isTerminal(a.stdin)
 	for {
 		n, err := a.stdin.Read(buf)
 		in := bytes.Clone(buf[:n])
@@ -170,14 +213,18 @@ func (a *app) feed(stream *execStream, detachable bool, keys *detachKeys) bool {
 			in = keys.pass(in)
 		}
 		if len(in) > 0 && stream.send(&pb.ExecRequest{Message: &pb.ExecRequest_Stdin{Stdin: in}}) != nil {
-			return false
+			return nil
 		}
 		if keys.seen.Load() {
-			return true
+			return errDetached
+		}
+		// A terminal ends with EIO, and nohup gives a file that is not open for reading.
+		if err != nil && err != io.EOF && !terminal && !errors.Is(err, syscall.EBADF) {
+			return fmt.Errorf("the input is incomplete: %w", err)
 		}
 		if err != nil {
 			stream.send(&pb.ExecRequest{Message: &pb.ExecRequest_CloseStdin{CloseStdin: true}}) //nolint:errcheck // the command has ended
-			return false
+			return nil
 		}
 	}
 }

@@ -89,17 +89,17 @@ func TestExecTerminal(t *testing.T) {
 	}
 }
 
-// The command of run and exec gets the interrupt.
+// The command of attach and exec gets the interrupt.
 func TestForwardedSignals(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
 	}{
 		{[]string{"exec", "db", "hold"}, `> Signal {"signal":"SIGTERM"}`},
-		{[]string{"run", "--", "hold"}, `> SignalSandbox {"ref":"newsandbox","signal":"SIGTERM"}`},
+		{[]string{"attach", "db"}, `> Signal {"signal":"SIGTERM"}`},
 	} {
 		f := someNode()
-		f.hold = make(chan struct{})
+		f.hold = true
 		s := newSession(t, f)
 		go func() {
 			for deadline := testwait.Deadline(); time.Now().Before(deadline); time.Sleep(time.Millisecond) {

@@ -76,13 +76,13 @@ func newestFirst(s []Sandbox) {
 	slices.SortStableFunc(s, func(a, b Sandbox) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
 }
 
-// StartSandbox creates and starts a sandbox if the daemon knows all its settings.
-func StartSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.SandboxSpec) (Sandbox, error) {
+// CreateSandbox creates a sandbox, and starts it on request, if the daemon knows all its settings.
+func CreateSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.SandboxSpec, start bool) (Sandbox, error) {
 	// An older daemon may ignore --no-healthcheck, because it runs no check of an image.
 	if err := checkDaemonLevel(ctx, local, withoutExtras(swarmnet.ServiceSpec{Task: spec.Task}).Task); err != nil {
 		return Sandbox{}, err
 	}
-	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: true})
+	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: start})
 	if err != nil {
 		return Sandbox{}, err
 	}
