@@ -123,3 +123,13 @@ func TestContainersLongPauseOfAReaderLosesNothing(t *testing.T) {
 	}
 	c.bash("n1", pauses+`for pid in ${pids[@]}; do wait $pid; done`)
 }
+
+func TestContainersLongServiceLogsReachTheEndOfALargeLog(t *testing.T) {
+	needContainers(t, "flock", "ldd")
+	t.Parallel()
+	c := witnesses(t)
+	c.sh("n1", createWitness+` --name s --log-opt max-size=10m \
+		-- sh -c 'head -c 5000000 /dev/zero; echo; echo last; sleep 1d'`)
+	c.scriptSays("n1", "swarmnet service logs --tail 1 s", "last")
+	c.sh("n1", "swarmnet service logs s | tail -n 1", "last")
+}

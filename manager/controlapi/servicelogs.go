@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -25,8 +26,6 @@ const (
 	logsAtOnce = 8
 	// mergeSize is the output that a call holds while it merges, in octets. Each task gets an equal share.
 	mergeSize = 16 << 20
-	// logsKept is the maximum size of the output that a node keeps of a task.
-	logsKept = 2 << 20
 	// The pause between two questions about a followed task grows from shortLogsPause to longLogsPause while there is no
 	// new output.
 	shortLogsPause = 250 * time.Millisecond
@@ -116,9 +115,15 @@ type taskLog struct {
 	nodeName string
 	next     *pb.LogsQuestion
 	lines    []*pb.LogChunk // fetched, but not sent yet
-	fetched  int            // size of all fetched lines
+	fetched  uint64         // size of all fetched lines
 	more     bool           // the node has further lines already
 	ended    bool           // the task had ended before the last question
+}
+
+// kept returns the maximum size of the output that the task's node keeps.
+func (l *taskLog) kept() uint64 {
+	limits := cmp.Or(l.task.Spec.Container, &swarmnet.Container{}).Log
+	return max(limits.MaxSizeBytes, 1<<20) * uint64(max(limits.MaxFiles, 2))
 }
 
 // merge sends the existing output of tasks, ordered by time.
@@ -149,7 +154,7 @@ func (c *logsCall) merge(ctx context.Context, logs []*taskLog) error {
 		if err := c.sendLine(l); err != nil {
 			return err
 		}
-		if len(l.lines) == 0 && l.more && l.fetched < logsKept { // a task that writes fast must not hold the call
+		if len(l.lines) == 0 && l.more && l.fetched <= l.kept() { // a task that writes fast must not hold the call
 			if err := c.fetch(ctx, l); err != nil {
 				return err
 			}
@@ -220,7 +225,7 @@ func (c *logsCall) fetch(ctx context.Context, l *taskLog) error {
 	delete(c.failed, n.ID)
 	l.nodeName, l.lines, l.more = n.Name(), a.GetLines(), a.GetMore()
 	for _, line := range l.lines {
-		l.fetched += len(line.GetData())
+		l.fetched += uint64(len(line.GetData()))
 	}
 	l.next.Tail, l.next.Since, l.next.Skip = 0, a.GetSince(), a.GetSkip()
 	return nil
