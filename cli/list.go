@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // column is a column of a table: its heading and the field of the row. --format json prints the same fields, and
@@ -66,6 +64,9 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		out, err := newPrinter(format, l.columns)
 		if err != nil {
 			return err
+		}
+		if len(valuesOf(filters, "label")) > 1 {
+			a.note("this lists what has any of the labels; Docker and prune need all of them")
 		}
 		objs, err := l.list(cmd.Context(), noTrunc)
 		if err != nil {
@@ -149,7 +150,7 @@ func sortedKeys[V any](m map[string]V) []string {
 	return keys
 }
 
-// parseFilters parses KEY=VALUE filters. An object must match every key, as in ops.MatchFilter.
+// parseFilters parses KEY=VALUE filters. An object must match every key, and at least one value of each key.
 func parseFilters[T any](args []string, known map[string]filterFunc[T]) (func(T) bool, error) {
 	values := map[string][]string{}
 	for _, arg := range args {
@@ -160,14 +161,11 @@ func parseFilters[T any](args []string, known map[string]filterFunc[T]) (func(T)
 		if _, ok := known[k]; !ok {
 			return nil, usagef("--filter %q: there is no key %q; one of %s is wanted", arg, k, strings.Join(sortedKeys(known), ", "))
 		}
-		if single := k == "until" || k == "dangling"; single && len(values[k]) > 0 && values[k][0] != v {
-			return nil, usagef("--filter %q: %s takes only one value", arg, k)
-		}
 		values[k] = append(values[k], v)
 	}
 	return func(obj T) bool {
 		for k, vs := range values {
-			if !ops.MatchFilter(k, vs, func(v string) bool { return known[k](obj, v) }) {
+			if !slices.ContainsFunc(vs, func(v string) bool { return known[k](obj, v) }) {
 				return false
 			}
 		}
@@ -257,4 +255,14 @@ func eachRow[R any](w io.Writer, t *template.Template, rows []R) error {
 		fmt.Fprintln(w)
 	}
 	return nil
+}
+
+// valuesOf returns the different values that filters have for a key.
+func valuesOf(filters []string, key string) (values []string) {
+	for _, f := range filters {
+		if v, ok := cutKey(f, key); ok && !slices.Contains(values, v) {
+			values = append(values, v)
+		}
+	}
+	return values
 }

@@ -3,8 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +37,7 @@ Like docker container prune. If there is no terminal for the confirmation, --for
 					return err
 				}
 			}
-			if !slices.ContainsFunc(filters, func(f string) bool { return strings.HasPrefix(f, "label!=") }) {
+			if valuesOf(filters, "label!") == nil {
 				return a.pruneSandboxes(cmd.Context(), pass)
 			}
 			// The label of an image may protect a container, so nothing goes once the images cannot be read.
@@ -60,6 +58,9 @@ func (a *app) addPruneFilters(cmd *cobra.Command, filters *[]string) {
 // pruneFilters parses the filters of addPruneFilters.
 func pruneFilters[T any](filters []string, now time.Time, labels func(T) map[string]string, created func(T) time.Time,
 ) (func(T) bool, error) {
+	if times := valuesOf(filters, "until"); len(times) > 1 {
+		return nil, usagef("--filter %q: until takes only one value", "until="+times[1])
+	}
 	var limit time.Time
 	for _, f := range filters {
 		t, err := until(f, now)
@@ -69,10 +70,15 @@ func pruneFilters[T any](filters []string, now time.Time, labels func(T) map[str
 		limit = cmp.Or(t, limit)
 	}
 	return parseFilters(filters, map[string]filterFunc[T]{
-		"label":  func(obj T, v string) bool { return hasLabel(labels(obj), v) },
+		"label":  func(obj T, _ string) bool { return hasAllLabels(labels(obj), filters) },
 		"label!": func(obj T, v string) bool { return !hasLabel(labels(obj), v) },
 		"until":  func(obj T, _ string) bool { return created(obj).Before(limit) },
 	})
+}
+
+// hasAllLabels reports whether labels match every label filter, as a prune requires.
+func hasAllLabels(labels map[string]string, filters []string) bool {
+	return ops.MatchFilter("label", valuesOf(filters, "label"), func(v string) bool { return hasLabel(labels, v) })
 }
 
 // until parses the value of an until filter. For other filters it returns the zero time.

@@ -73,6 +73,11 @@ func (f *psFilters) funcs() map[string]filterFunc[listed] {
 			return ops.SandboxFilters{Names: f.names, Created: f.created}.Match(l.sandboxInfo, l.networks, key, v)
 		}
 	}
+	exact := out["ancestor"]
+	out["ancestor"] = func(l listed, v string) bool { // unlike in Docker, a name without a tag means every tag
+		image, err := swarmnet.ParseImage(l.Spec.Task.Image())
+		return exact(l, v) || err == nil && v == image.Repository()
+	}
 	return out
 }
 

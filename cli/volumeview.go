@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -114,15 +113,12 @@ With --cluster, a manager lists those of all nodes, also of nodes that are down.
 		quiet: func(r volumeRow) string { return r.Name }, quietText: "names only",
 		list: func(ctx context.Context, _ bool) ([]listedVolume, error) {
 			filters, _ := cmd.Flags().GetStringArray("filter")
-			has := func(key string) bool {
-				return slices.ContainsFunc(filters, func(f string) bool { _, ok := cutKey(f, key); return ok })
-			}
 			switch {
-			case cluster && has("label"):
+			case cluster && valuesOf(filters, "label") != nil:
 				return nil, usagef("the filter label does not go with --cluster: only a volume's node knows its labels")
 			case cluster:
 				return a.clusterVolumes(cmd, "", sizes)
-			case has("node"):
+			case valuesOf(filters, "node") != nil:
 				return nil, usagef("the filter node needs --cluster")
 			}
 			return a.nodeVolumes(ctx, "", sizes)

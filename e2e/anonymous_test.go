@@ -44,7 +44,7 @@ func (d dockerNode) anonymousVolumes(cli string) {
 	d.says(cli+`for f in 'label=env=test --filter label=app=shop' 'label!=keep'; do
 		$C container prune -f --filter $f >/dev/null; done
 		$C ps -a -f label=keep -f volume=$V -f ancestor=`+withVolume+` --format {{.Names}}
-		$C ps -aq -f ancestor=localhost/volume`, "one")
+		$C ps -aq -f ancestor=localhost/volume:other`, "one")
 
 	// The volume on /db stays, at first because another container has it, then because that has it by its name.
 	d.says(cli+"$C run --name two -v $V:/db $I true; $C rm -v one"+count, "one 2")
