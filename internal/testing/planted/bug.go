@@ -25,7 +25,7 @@ func (t Test) String() string { return fmt.Sprintf("go test ./%s -run '%s'", t.P
 func bugs() []Bug {
 	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
 		agentBugs(), simulationBugs(),
-		volumeBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
+		volumeBugs(), boundBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
 		flowBugs())
 }
 

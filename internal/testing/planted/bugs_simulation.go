@@ -15,7 +15,7 @@ func simulationBugs() []Bug {
 		Name: "data-never-ready", File: "agent/task/report.go",
 		Old:  " && st.State != swarmnet.TaskPreparing &&",
 		New:  " &&",
-		Test: data,
+		Test: Test{"agent/task", "TestRestartedDaemonRepeatsOnlyPreparing"},
 		Why:  "An update waits for ever if a daemon restarts while it pulls the new image.",
 	}, {
 		Name: "data-leaves-its-volume", File: "manager/scheduler/home.go",

@@ -186,7 +186,8 @@ func (s *schedule) prune(n *node) {
 // runSandbox writes to a volume by hand, unless that gets a warning.
 func (s *schedule) runSandbox(n *node) {
 	mount := s.someVolume()
-	if !s.connected(n) || dispatcher.NeedsOf(s.group.truth(), n.id, []string{mount.Source}).GetWarnings() != nil {
+	if !s.connected(n) || s.model.abandoned[mount.Source] ||
+		dispatcher.NeedsOf(s.group.truth(), n.id, []string{mount.Source}).GetWarnings() != nil {
 		return
 	}
 	s.note("run on %s with %s", n.name, mount.Source)

@@ -1,0 +1,48 @@
+package main
+
+// boundBugs are bugs in the memory budget and in other limits.
+func boundBugs() []Bug {
+	return []Bug{{
+		Name: "bound-budget-too-early", File: "internal/limits/budget.go",
+		Old:  "c.FeatureLevel < swarmnet.BudgetLevel",
+		New:  "false",
+		Test: Test{"manager/controlapi", "TestBudgetAcceptsWhatWorkedBefore"},
+		Why:  "A cluster of level 3 has a budget that it cannot raise.",
+	}, {
+		Name: "bound-late-warning", File: "internal/limits/budget.go",
+		Old:  "warningPercent = 80",
+		New:  "warningPercent = 99",
+		Test: Test{"internal/limits", "TestWarningBeginsAtEightyPercent"},
+		Why:  "Nothing warns before the budget is used up.",
+	}, {
+		Name: "bound-task-per-attempt", File: "manager/orchestrator/rollout.go",
+		Old:  " && s.d.View().Level() < swarmnet.CountingLevel {",
+		New:  " {",
+		Test: Test{"manager/planner", "TestManyAttemptsTakeLittleRoom"},
+		Why:  "Each restart attempt keeps a task.",
+	}, {
+		Name: "bound-template-text", File: "internal/secrets/meter.go",
+		Old:  "maxTexts  = 64 << 20",
+		New:  "maxTexts  = 640 << 20",
+		Test: Test{"internal/secrets", "TestTemplatesAreBounded|TestTheTemplatesOfATaskShareTheLimits"},
+		Why:  "A template may take most of a small host's memory.",
+	}, {
+		Name: "bound-quoted-config", File: "internal/secrets/template.go",
+		Old:  "	switch {\n	case r.confidential:",
+		New:  "	switch {\n	case true:\n	case r.confidential:",
+		Test: Test{"internal/secrets", "TestTheErrorOfATaskQuotesNoConfig"},
+		Why:  "The read-only role sees a config in the error of a task.",
+	}, {
+		Name: "bound-unpaged-list", File: "internal/dockerapi/list.go",
+		Old:  "pageSize = 1000",
+		New:  "pageSize = 0",
+		Test: Test{"internal/dockerapi", "TestListsAreSentPageByPage"},
+		Why:  "A manager holds all tasks in memory for each request.",
+	}, {
+		Name: "bound-unchecked-stack", File: "internal/stack/plan.go",
+		Old:  "		err = p.check(ctx)\n",
+		New:  "",
+		Test: Test{"internal/stack", "TestTheManagersCheckAStackBeforeTheFirstChange"},
+		Why:  "A deploy passes --dry-run, and then stops halfway.",
+	}}
+}
