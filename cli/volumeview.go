@@ -26,8 +26,11 @@ type volumeCopy struct {
 	Size        *uint64
 }
 
-func newVolumeCopy(r *pb.VolumeReport, users []string, size *uint64) volumeCopy {
-	c := volumeCopy{UsedBy: users, Writing: r.GetWriting(), Writer: r.GetWriter(), Size: size}
+func newVolumeCopy(r *pb.VolumeReport, users []string, size *pb.VolumeSize) volumeCopy {
+	c := volumeCopy{UsedBy: users, Writing: r.GetWriting(), Writer: r.GetWriter()}
+	if size != nil {
+		c.Size = &size.Bytes
+	}
 	if r.GetWritten() != nil {
 		c.Written = r.GetWritten().AsTime()
 	}

@@ -74,7 +74,7 @@ func (s imagesServer) ListVolumes(ctx context.Context, req *pb.ListVolumesReques
 		}
 		if req.GetSizes() {
 			if size, err := inventory.Size(ctx, s.d.containers, name); err == nil {
-				m.Size = &size
+				m.Size = &pb.VolumeSize{Bytes: size}
 			}
 		}
 		resp.Volumes = append(resp.Volumes, m)

@@ -102,7 +102,7 @@ func (c *fakeManagers) ListClusterVolumes(_ context.Context, req *pb.ListCluster
 	r := proto.CloneOf(c.volumes.Load())
 	for i, v := range r.GetVolumes() {
 		if req.GetSizes() && v.GetNodeName() == "host-1" {
-			v.Size = proto.Uint64(41_234_567 / uint64(i*i+1))
+			v.Size = &pb.VolumeSize{Bytes: 41_234_567 / uint64(i*i+1)}
 		}
 	}
 	return ifImplemented(r)

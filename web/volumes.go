@@ -96,7 +96,9 @@ func (s *streams) measureVolumes(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		sizes := map[string]*uint64{}
 		for _, v := range list {
-			sizes[v.GetCopy().GetId()] = v.Size
+			if size := v.GetSize(); size != nil {
+				sizes[v.GetCopy().GetId()] = &size.Bytes
+			}
 		}
 		f.update(func() { f.volumes.sizes, f.volumes.measured = sizes, time.Now() })
 	}

@@ -69,7 +69,7 @@ func addSizes(ctx context.Context, v *state.State, ask SizesFunc, volumes []*pb.
 			wg.Go(func() {
 				for name, size := range ask(ctx, n, slices.Sorted(maps.Keys(byName))) {
 					if m := byName[name]; m != nil {
-						m.Size = &size
+						m.Size = &pb.VolumeSize{Bytes: size}
 					}
 				}
 			})

@@ -969,8 +969,8 @@ type Volume struct {
 	Options *VolumeOptions `protobuf:"bytes,4,opt,name=options,proto3" json:"options,omitempty"`
 	// Its last writer.
 	Report *VolumeReport `protobuf:"bytes,5,opt,name=report,proto3" json:"report,omitempty"`
-	// Disk usage in bytes. Absent: not requested.
-	Size          *uint64 `protobuf:"varint,6,opt,name=size,proto3,oneof" json:"size,omitempty"`
+	// Disk usage. Absent: not requested.
+	Size          *VolumeSize `protobuf:"bytes,6,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1040,11 +1040,11 @@ func (x *Volume) GetReport() *VolumeReport {
 	return nil
 }
 
-func (x *Volume) GetSize() uint64 {
-	if x != nil && x.Size != nil {
-		return *x.Size
+func (x *Volume) GetSize() *VolumeSize {
+	if x != nil {
+		return x.Size
 	}
-	return 0
+	return nil
 }
 
 // CheckVolumesResponse is the result of CheckVolumes.
@@ -1298,15 +1298,14 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x13CreateVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\aoptions\x18\x02 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\"\x16\n" +
-	"\x14CreateVolumeResponse\"\xd1\x01\n" +
+	"\x14CreateVolumeResponse\"\xdc\x01\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x124\n" +
 	"\aoptions\x18\x04 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\x121\n" +
-	"\x06report\x18\x05 \x01(\v2\x19.swarmnet.v1.VolumeReportR\x06report\x12\x17\n" +
-	"\x04size\x18\x06 \x01(\x04H\x00R\x04size\x88\x01\x01B\a\n" +
-	"\x05_size\"2\n" +
+	"\x06report\x18\x05 \x01(\v2\x19.swarmnet.v1.VolumeReportR\x06report\x12+\n" +
+	"\x04size\x18\x06 \x01(\v2\x17.swarmnet.v1.VolumeSizeR\x04size\"2\n" +
 	"\x14CheckVolumesResponse\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\">\n" +
 	"\x12ListVolumesRequest\x12\x12\n" +
@@ -1375,8 +1374,9 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(PullPolicy)(0),               // 24: swarmnet.v1.PullPolicy
 	(*VolumeOptions)(nil),         // 25: swarmnet.v1.VolumeOptions
 	(*VolumeReport)(nil),          // 26: swarmnet.v1.VolumeReport
-	(*ObjectRef)(nil),             // 27: swarmnet.v1.ObjectRef
-	(*VolumeNames)(nil),           // 28: swarmnet.v1.VolumeNames
+	(*VolumeSize)(nil),            // 27: swarmnet.v1.VolumeSize
+	(*ObjectRef)(nil),             // 28: swarmnet.v1.ObjectRef
+	(*VolumeNames)(nil),           // 29: swarmnet.v1.VolumeNames
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
 	22, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
@@ -1391,38 +1391,39 @@ var file_swarmnet_v1_images_proto_depIdxs = []int32{
 	25, // 9: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
 	25, // 10: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
 	26, // 11: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	16, // 12: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	5,  // 13: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	3,  // 14: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	5,  // 15: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	8,  // 16: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	9,  // 17: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	11, // 18: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	13, // 19: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	14, // 20: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	18, // 21: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	27, // 22: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	27, // 23: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	28, // 24: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 25: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	6,  // 26: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	4,  // 27: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	7,  // 28: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	10, // 29: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	10, // 30: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	12, // 31: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	10, // 32: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	15, // 33: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	19, // 34: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	20, // 35: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	20, // 36: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	17, // 37: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 38: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	26, // [26:39] is the sub-list for method output_type
-	13, // [13:26] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	27, // 12: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	16, // 13: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	5,  // 14: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	3,  // 15: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	5,  // 16: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	8,  // 17: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	9,  // 18: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	11, // 19: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	13, // 20: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	14, // 21: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	18, // 22: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	28, // 23: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	28, // 24: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	29, // 25: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 26: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	6,  // 27: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	4,  // 28: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	7,  // 29: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	10, // 30: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	10, // 31: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	12, // 32: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	10, // 33: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	15, // 34: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	19, // 35: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	20, // 36: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	20, // 37: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	17, // 38: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 39: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	27, // [27:40] is the sub-list for method output_type
+	14, // [14:27] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1435,7 +1436,6 @@ func file_swarmnet_v1_images_proto_init() {
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
-	file_swarmnet_v1_images_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

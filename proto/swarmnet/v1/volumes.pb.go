@@ -352,8 +352,8 @@ type ClusterVolume struct {
 	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	// Names of the services that need this copy.
 	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
-	// Disk usage in bytes. Absent: not requested, or the node did not answer in time.
-	Size          *uint64 `protobuf:"varint,5,opt,name=size,proto3,oneof" json:"size,omitempty"`
+	// Disk usage. Absent: not requested, or the node did not answer in time.
+	Size          *VolumeSize `protobuf:"bytes,5,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -416,11 +416,11 @@ func (x *ClusterVolume) GetServices() []string {
 	return nil
 }
 
-func (x *ClusterVolume) GetSize() uint64 {
-	if x != nil && x.Size != nil {
-		return *x.Size
+func (x *ClusterVolume) GetSize() *VolumeSize {
+	if x != nil {
+		return x.Size
 	}
-	return 0
+	return nil
 }
 
 // VolumeNames has names of volumes.
@@ -469,6 +469,52 @@ func (x *VolumeNames) GetNames() []string {
 	return nil
 }
 
+// VolumeSize is the disk usage of a volume.
+type VolumeSize struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes that its files take.
+	Bytes         uint64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeSize) Reset() {
+	*x = VolumeSize{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeSize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeSize) ProtoMessage() {}
+
+func (x *VolumeSize) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
+func (*VolumeSize) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *VolumeSize) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 var File_swarmnet_v1_volumes_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_volumes_proto_rawDesc = "" +
@@ -500,16 +546,18 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\x05sizes\x18\x04 \x01(\bR\x05sizes\"z\n" +
 	"\x1aListClusterVolumesResponse\x124\n" +
 	"\avolumes\x18\x01 \x03(\v2\x1a.swarmnet.v1.ClusterVolumeR\avolumes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xad\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb8\x01\n" +
 	"\rClusterVolume\x12+\n" +
 	"\x04copy\x18\x01 \x01(\v2\x17.swarmnet.v1.VolumeCopyR\x04copy\x12\x1b\n" +
 	"\tnode_name\x18\x02 \x01(\tR\bnodeName\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x1a\n" +
-	"\bservices\x18\x04 \x03(\tR\bservices\x12\x17\n" +
-	"\x04size\x18\x05 \x01(\x04H\x00R\x04size\x88\x01\x01B\a\n" +
-	"\x05_size\"#\n" +
+	"\bservices\x18\x04 \x03(\tR\bservices\x12+\n" +
+	"\x04size\x18\x05 \x01(\v2\x17.swarmnet.v1.VolumeSizeR\x04size\"#\n" +
 	"\vVolumeNames\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05namesB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\x05names\x18\x01 \x03(\tR\x05names\"\"\n" +
+	"\n" +
+	"VolumeSize\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytesB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_volumes_proto_rawDescOnce sync.Once
@@ -523,7 +571,7 @@ func file_swarmnet_v1_volumes_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_volumes_proto_rawDescData
 }
 
-var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(*VolumeReport)(nil),               // 0: swarmnet.v1.VolumeReport
 	(*VolumeCopy)(nil),                 // 1: swarmnet.v1.VolumeCopy
@@ -531,21 +579,23 @@ var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(*ListClusterVolumesResponse)(nil), // 3: swarmnet.v1.ListClusterVolumesResponse
 	(*ClusterVolume)(nil),              // 4: swarmnet.v1.ClusterVolume
 	(*VolumeNames)(nil),                // 5: swarmnet.v1.VolumeNames
-	(*timestamppb.Timestamp)(nil),      // 6: google.protobuf.Timestamp
-	(*Meta)(nil),                       // 7: swarmnet.v1.Meta
+	(*VolumeSize)(nil),                 // 6: swarmnet.v1.VolumeSize
+	(*timestamppb.Timestamp)(nil),      // 7: google.protobuf.Timestamp
+	(*Meta)(nil),                       // 8: swarmnet.v1.Meta
 }
 var file_swarmnet_v1_volumes_proto_depIdxs = []int32{
-	6, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
-	6, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
-	7, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
+	7, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
+	7, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
+	8, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
 	0, // 3: swarmnet.v1.VolumeCopy.report:type_name -> swarmnet.v1.VolumeReport
 	4, // 4: swarmnet.v1.ListClusterVolumesResponse.volumes:type_name -> swarmnet.v1.ClusterVolume
 	1, // 5: swarmnet.v1.ClusterVolume.copy:type_name -> swarmnet.v1.VolumeCopy
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	6, // 6: swarmnet.v1.ClusterVolume.size:type_name -> swarmnet.v1.VolumeSize
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_volumes_proto_init() }
@@ -554,14 +604,13 @@ func file_swarmnet_v1_volumes_proto_init() {
 		return
 	}
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_volumes_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_volumes_proto_rawDesc), len(file_swarmnet_v1_volumes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
