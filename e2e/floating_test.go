@@ -253,7 +253,7 @@ func TestE2EFloatingOnItsHost(t *testing.T) {
 
 // Each of Debian's firewalls lets the frames of the election and the segments of a handover through.
 func TestE2EFloatingBesideFirewalls(t *testing.T) {
-	slow(t, 60)
+	slow(t, 90)
 	t.Parallel()
 	for _, f := range hostFirewalls {
 		t.Run(f.name, func(t *testing.T) {

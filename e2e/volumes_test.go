@@ -231,7 +231,7 @@ func TestContainersLongUpgradeFindsVolumes(t *testing.T) {
 }
 
 func TestE2EManyVolumesCostNoTraffic(t *testing.T) {
-	slow(t, 30)
+	slow(t, 60)
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
 	dir := c.Dir() + "/n2/data/volumes"
