@@ -48,7 +48,7 @@ func TestE2EExternalService(t *testing.T) {
 	box := func(node, name string, flags ...string) {
 		t.Helper()
 		args := append([]string{"run", "-d", "--name", name, "--network", "app", "--label", "swarmnet.service=ext"}, flags...)
-		c.must(node, append(args, "--", "swarmnet", "whoami")...)
+		c.must(node, append(args, readyWhoami()...)...)
 	}
 	t.Run("refusals", func(t *testing.T) {
 		c.refused("n1", 1, []string{"closed", "--attachable"}, "service", "create", "--name", "ext", "--mode", "external", "--network", "closed")

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -102,7 +103,18 @@ var three = []string{"n1", "n2", "n3"}
 func (c cluster) createWhoami(name string, port, replicas int, flags ...string) {
 	c.t.Helper()
 	args := []string{"service", "create", "--name", name, "--replicas", strconv.Itoa(replicas), "--network", "app", "--publish", fmt.Sprintf("%d:80", port)}
-	c.must("n1", append(append(args, flags...), "--", "swarmnet", "whoami")...)
+	c.must("n1", slices.Concat(args, flags, readyWhoami())...)
+}
+
+func emulated() bool { return labtest.Patience(time.Second) > time.Second }
+
+// readyWhoami returns the last arguments for a whoami that gets no connection before it listens. A program without a
+// health check has one second for that, which is too short on an emulated machine.
+func readyWhoami() []string {
+	if emulated() {
+		return strings.Fields("--health-interval 1s " + checkedWhoami)
+	}
+	return []string{"--", "swarmnet", "whoami"}
 }
 
 // TestE2ENoFailedRequestWhileTasksComeAndGo shows that changes in a cluster do not affect the clients of a service,
@@ -126,11 +138,8 @@ func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 	long(t)
 	flags := []string{"--update-monitor", "100ms", "--update-parallelism", strconv.Itoa(labtest.Load(5))}
 	managers := 3
-	if labtest.Patience(time.Second) > time.Second {
-		// An emulated machine stalls for seconds, which breaks a quorum. And its programs may need longer to listen
-		// than the second after which a task without a health check gets connections.
+	if emulated() { // it stalls for seconds, which breaks a quorum
 		managers = 1
-		flags = append(flags, "--health-tcp", "80", "--health-interval", "1s", "--health-start-period", "3m")
 	}
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: managers, Workers: 3 - managers}), t}
 	c.must("n1", "cluster", "update", "--node-down-after", labtest.Patience(4*time.Second).String())
