@@ -140,7 +140,8 @@ func TestE2EExternalService(t *testing.T) {
 		c.must("n1", "restart", "a")
 		c.must("n2", "stop", "b")
 		c.must("n2", "rm", "b")
-		box("n3", "c")
+		// Its check must follow it to the address that it gets when it is connected again.
+		box("n3", "c", "--health-tcp", "80", "--health-interval", "300ms", "--health-start-period", "1h")
 		c.awaitTasks(8080, "a", "c", "unready")
 	})
 	f.during("a port and a network more and less", func() {

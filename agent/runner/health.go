@@ -23,6 +23,11 @@ type health struct {
 // check starts the health checks when the workload runs, and stops them when it ends or must stop.
 func (r *runner) check(ctx context.Context, want desired.Task, w executor.Status, out task.Output) {
 	run := want.Spec.Health != nil && w.Phase == executor.Running && out.Action != task.Stop && !w.Stopping
+	if run { // its address changes if it is connected to a network, or disconnected
+		r.mu.Lock()
+		r.probe = probeOf(want)
+		r.mu.Unlock()
+	}
 	switch {
 	case run && r.checks == nil:
 		ctx, r.checks = context.WithCancel(ctx)
@@ -30,7 +35,7 @@ func (r *runner) check(ctx context.Context, want desired.Task, w executor.Status
 		if want.Status.Health > swarmnet.HealthStarting {
 			started = time.Time{} // the start period has ended under an earlier daemon
 		}
-		go r.checkUntil(ctx, want.Spec.Health.WithDefaults(), probeOf(want), started)
+		go r.checkUntil(ctx, want.Spec.Health.WithDefaults(), started)
 	case !run && r.checks != nil:
 		r.checks()
 		r.checks = nil
@@ -62,7 +67,7 @@ func startWait(h swarmnet.HealthCheck, age time.Duration) time.Duration {
 }
 
 // checkUntil checks the task until ctx ends.
-func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, p executor.Probe, started time.Time) {
+func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started time.Time) {
 	failures, wait := uint32(0), time.Duration(0)
 	healthy := false
 	for {
@@ -71,6 +76,9 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, p execu
 			return
 		case <-time.After(wait):
 		}
+		r.mu.Lock()
+		p := r.probe
+		r.mu.Unlock()
 		err := r.cfg.Executor.Probe(ctx, r.id, p)
 		if ctx.Err() != nil {
 			return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/internal/secrets"
@@ -47,6 +48,7 @@ type runner struct {
 	fabric         bool // the fabric has the networks of the task
 	dropped        bool
 	health         health
+	probe          executor.Probe
 	sandboxApplied func() (bool, error) // whether the desired network of the sandbox has been applied, or refused by its driver
 	changes        uint64               // number of changes of the desired network
 	handed         uint64               // number of those that the network's loop has received
