@@ -37,7 +37,7 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: test-large test-oracles race-program release-program verify apidiff proto fmt clean
-.PHONY: test-namespaces test-simulation help test-extra test-fresh e2e-sample
+.PHONY: test-namespaces test-simulation help test-extra test-fresh e2e-sample e2e-vm-datapath
 all: build
 
 help: ## list the targets
@@ -211,11 +211,12 @@ DURATION ?= 10m
 soak: build ## chaos under load, for DURATION
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) SWARMNET_SEED=$(SEED) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
 
-# Tests on Debian's kernel in a virtual machine. e2e-vm has those that need its IPVS or VLANs, and e2e-vm-long the rest.
+# Tests on Debian's kernel in a virtual machine. e2e-vm has those that need its IPVS or VLANs, and the other two the rest.
 VM := .cache/vm/files
 e2e-vm: GUEST := e2e/vm/guest.sh
 e2e-vm-long: GUEST := e2e/vm/guest-long.sh
-e2e-vm e2e-vm-long: build ## IPVS and VLANs on Debian's kernel in QEMU; e2e-vm-long runs more
+e2e-vm-datapath: GUEST := e2e/vm/guest-datapath.sh
+e2e-vm e2e-vm-datapath e2e-vm-long: build ## IPVS and VLANs on Debian's kernel in QEMU; e2e-vm-datapath and e2e-vm-long run more
 	rm -rf $(VM) && mkdir -p $(VM)
 	cp $(BIN)/swarmnet $(VM)/
 	for p in ingress/kernel overlay/kernel internal/floating/kernel agent agent/sandbox e2e; do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done

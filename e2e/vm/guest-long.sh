@@ -1,14 +1,10 @@
-# `make e2e-vm-long` runs this on the guest's kernel: all tests of the data path, and more clusters. The programs lie beside it.
+# `make e2e-vm-long` runs this on the guest's kernel: more clusters. The programs lie beside it.
 set -e
 export SWARMNET_REQUIRE_KERNEL=all SWARMNET_TEST_WAIT=3m
 run() {
 	echo "== $1 $2 at $(cut -d' ' -f1 /proc/uptime) s"
 	"$1.test" -test.v -test.parallel 1 -test.timeout 20m -test.run "$2" -test.skip "${3:-}"
 }
-# The guest has no nft(8), which the tests of saved tables need.
-run ingress-kernel '^TestKernel' '^TestKernelSaved'
-run overlay-kernel '^TestKernel' '^TestKernelSaved'
-run internal-floating-kernel '^TestKernel' '^TestKernelSaved'
 # Whole clusters that balance with IPVS, on a machine that is slow since it is emulated.
 export SWARMNET_BIN=/test/swarmnet SWARMNET_BALANCER=ipvs SWARMNET_SLOW=3
 run e2e '^TestE2E(PublishedPort|NamesAndVIP|PortThatAnotherHolds|UDPClientMoves|BalancerIsTold|PolicyOnEveryWay|Limits)$'
