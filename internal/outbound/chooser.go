@@ -116,10 +116,15 @@ func (c *Chooser) follow(in Input) (out []*peer) {
 			}
 			c.peers[n.Addr] = p
 		}
-		p.Node, p.onLAN = n, n.OutboundOnly && at == n.Endpoint
+		p.Node, p.onLAN = n, n.OutboundOnly && at == n.Endpoint && nearby(in.Self.Endpoint.Addr(), at.Addr())
 		out = append(out, p)
 	}
 	return out
+}
+
+// nearby reports whether an address that is reached without translation is on the LAN of self.
+func nearby(self, other netip.Addr) bool {
+	return other.IsPrivate() || self.Is6() && netip.PrefixFrom(self, 64).Contains(other)
 }
 
 // reroute chooses the direct path if it works, and otherwise the next relay. The first one depends on the pair, which

@@ -112,3 +112,21 @@ func TestPunchingPauses(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyNeighboursAreOnTheLAN(t *testing.T) {
+	for ends, want := range map[[2]string]swarmnet.PathKind{
+		{"192.168.1.10:1", "192.168.1.11:1"}:       swarmnet.PathLAN,
+		{"192.168.1.10:1", "203.0.113.7:1"}:        swarmnet.PathDirect,
+		{"[2001:db8:1::1]:1", "[2001:db8:1::2]:1"}: swarmnet.PathLAN,
+		{"[2001:db8:1::1]:1", "[2001:db8:2::2]:1"}: swarmnet.PathDirect,
+	} {
+		w := newWorld(4)
+		peer := &w.in.Peers[3]
+		w.in.Self.Endpoint, peer.Endpoint = netip.MustParseAddrPort(ends[0]), netip.MustParseAddrPort(ends[1])
+		clear(w.in.Sightings)
+		w.run(time.Minute)
+		if got, _ := w.Path(peer.Addr); got != want {
+			t.Errorf("%s: %s, want %s", ends, got, want)
+		}
+	}
+}
