@@ -1,16 +1,13 @@
 package ipvs
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"sync/atomic"
 
-	"github.com/mdlayher/netlink"
+	"github.com/mdlayher/genetlink"
 	"golang.org/x/sys/unix"
-
-	"github.com/swarmnet/swarmnet/internal/nl"
 )
 
 // ErrAbsent means that the kernel has no IPVS.
@@ -24,39 +21,20 @@ func family() (uint16, error) {
 	if n := number.Load(); n != 0 {
 		return uint16(n), nil
 	}
-	c, err := netlink.Dial(unix.NETLINK_GENERIC, nil)
+	c, err := genetlink.Dial(nil)
 	if err != nil {
 		return 0, fmt.Errorf("cannot open generic netlink: %w", err)
 	}
 	defer c.Close()
-	name, err := netlink.MarshalAttributes([]netlink.Attribute{{Type: unix.CTRL_ATTR_FAMILY_NAME, Data: []byte("IPVS\x00")}})
-	if err != nil {
-		return 0, err
-	}
-	answers, err := c.Execute(netlink.Message{
-		Header: netlink.Header{Type: unix.GENL_ID_CTRL, Flags: netlink.Request | netlink.Acknowledge},
-		Data:   append([]byte{unix.CTRL_CMD_GETFAMILY, 1, 0, 0}, name...),
-	})
+	f, err := c.GetFamily("IPVS")
 	switch {
 	case errors.Is(err, unix.ENOENT):
 		return 0, ErrAbsent
 	case err != nil:
 		return 0, fmt.Errorf("cannot ask for IPVS: %w", err)
 	}
-	for _, a := range answers {
-		if len(a.Data) < unix.GENL_HDRLEN {
-			continue
-		}
-		nl.EachAttr(a.Data[unix.GENL_HDRLEN:], func(typ uint16, data []byte) {
-			if typ == unix.CTRL_ATTR_FAMILY_ID && len(data) == 2 {
-				number.Store(uint32(binary.NativeEndian.Uint16(data)))
-			}
-		})
-	}
-	if n := number.Load(); n != 0 {
-		return uint16(n), nil
-	}
-	return 0, errors.New("the kernel does not tell the number of IPVS's generic netlink")
+	number.Store(uint32(f.ID))
+	return f.ID, nil
 }
 
 // Loaded reports whether IPVS is loaded, without loading it. If it is not loaded, there are no IPVS objects.
