@@ -231,6 +231,47 @@ func TestE2EHomeWithoutTheFlag(t *testing.T) {
 	c.awaitOutput("n1", "swarmnet node ls", "n2 +Down")
 }
 
+// With IPv6, a router translates nothing, but its firewall lets only answers in.
+func TestE2EHomesOverIPv6(t *testing.T) {
+	slow(t, 20)
+	needs.Programs(t, "nft")
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NoCluster: true, Underlay: lab.Underlay{IPv6Only: true}}), t}
+	c.startDaemon("n1")
+	c.sh("n1", `swarmnet cluster init --advertise-addr 2001:db8::1; swarmnet cluster update --encrypt-all
+		swarmnet network create -d overlay app`)
+	token := c.must("n1", "cluster", "join-token", "-q", "worker")
+	for _, n := range []string{"n2", "n3"} {
+		c.sh(n, `nft 'add table ip6 router; add chain ip6 router in { type filter hook input priority 0; }
+			add rule ip6 router in iif eth0 ct state new drop'`)
+		c.startDaemon(n)
+		c.must(n, "cluster", "join", "--outbound-only", "--token", token, "2001:db8::1")
+		c.must("n1", "service", "create", "--name", "on-"+n, "--network", "app", "--constraint", "node.hostname=="+n,
+			"--", "swarmnet", "whoami")
+	}
+	downloads := func(path string) {
+		t.Helper()
+		c.awaitOutput("n1", pathsOf("n2"), path)
+		c.awaitScript(script{node: "n2", text: `swarmnet exec on-n2 \
+			swarmnet probe fetch --octets 300000 http://on-n3/bytes/300000 | grep -v '"err"'`})
+		c.healthy("n1")
+	}
+	downloads("n3:LAN") // the lab has one prefix
+	c.sh("n3", "nft add rule ip6 router in ip6 saddr 2001:db8::2 drop")
+	downloads("n3:relayedn1")
+}
+
+func TestE2EDashboardOfHomes(t *testing.T) {
+	slow(t, 15)
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Homes: twoHomes}), t}
+	b := c.browser("n1")
+	url, _ := c.dashboard("n1")
+	b.open(url)
+	b.shows("#nodes", "n1 .* n2 .* n3")
+	b.click(".node:nth-child(3) header a")
+	b.shows("#details", "Outbound only from 192.0.2.3 Paths n1 direct, n2 via n1")
+}
+
 func TestContainersLongAtHome(t *testing.T) {
 	needContainers(t)
 	t.Parallel()

@@ -5,15 +5,24 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // TestContainersLongVPNExample connects wg-quick to examples/vpn, through a node without the server's task. The image
 // has this machine's copies of the programs that the example's Dockerfile installs.
-func TestContainersLongVPNExample(t *testing.T) {
+func TestContainersLongVPNExample(t *testing.T) { vpnExample(t, nil) }
+
+// If the server is behind a router, its tunnel must fit into that of the cluster.
+func TestContainersLongVPNAtHome(t *testing.T) {
+	vpnExample(t, []lab.Home{{Nodes: []string{"n2"}, RandomPorts: true}})
+}
+
+func vpnExample(t *testing.T, homes []lab.Home) {
 	programs := []string{"/usr/bin/wg", "/usr/bin/wireguard-go", "/usr/sbin/nft", "/usr/sbin/dnsmasq"}
 	needContainers(t, append(programs, "wg-quick", "flock", "ldd", "curl", "docker")...)
 	t.Parallel()
-	s := stacks{managerWithWorkers(t, 1), t.TempDir()}
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1, Homes: homes}), t}
+	s := stacks{c, t.TempDir()}
 	config := map[string]any{"Env": []string{"PATH=/usr/sbin:/usr/bin:/bin"}}
 	s.withImage(programImageWith(t, config, "localhost/vpn:1", "", programs...), "n2")
 	s.must("n2", "image", "load", "-i", whoamiArchive(t))
@@ -33,6 +42,7 @@ func TestContainersLongVPNExample(t *testing.T) {
 	}
 	s.scriptSays(lab.Outside, get("http://wiki.office.internal/"), "office_wiki.1")
 	s.scriptSays(lab.Outside, get("http://wiki/"), "office_wiki.1")
+	s.scriptSays(lab.Outside, get("-o /dev/null -w got=%{size_download} http://wiki/bytes/300000"), "got=300000")
 	s.soon("swarmnet flows --filter to=office_wiki --filter verdict=accepted", "office_vpn.1")
 
 	s.run(0, `export DOCKER_HOST=unix:///run/swarmnet/docker.sock

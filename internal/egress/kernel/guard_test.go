@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
@@ -123,7 +124,12 @@ func TestKernelRestrictionLastsAsLongAsTheInterface(t *testing.T) {
 
 	for range 2 { // the second time, the daemon is new and knows no task
 		err := nft.With(w.fabric.Path, &nft.Clocks{}, func(c *nft.Conn) error { return c.Remove(nft.INet, tableName) })
-		w.is("repair", errors.Join(err, w.guard.Check(ctx), refused()), nil)
+		dry, diff := plan.Dry(ctx)
+		if w.is("diff", errors.Join(err, w.guard.Check(dry)), nil); len(diff.Lines()) == 0 {
+			t.Error("diff does not show the missing table")
+		}
+		w.dial(w.task, "192.0.2.2:80", nil)
+		w.is("repair", errors.Join(w.guard.Check(ctx), refused()), nil)
 		w.guard = NewGuard(w.fabric.Path, w.guard.dir, &nft.Clocks{})
 	}
 
