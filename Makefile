@@ -124,11 +124,13 @@ RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES)),$(UNIT))
 # e2e-race has the command line.
 CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir={.cache,cli,testing,tools,e2e,bench} \
   '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
+# These tests only compute, which the race detector makes slow. test-race-full has them.
+ARITHMETIC := ExternalRoots|AllNodesAvoidADeadDataPathInTime
 race-packages:
 	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(CONCURRENT) >/dev/null
 test-race: ## quick unit tests with the race detector
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(REPORT)
-	$(RACETEST) $(MANY) -short -timeout 10m -skip '^TestKernel' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
+	$(RACETEST) $(MANY) -short -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
 test-race-full: $(BIN)/nsexec ## all unit and kernel tests with the race detector
 	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
 	$(RACETEST) $(MANY) -timeout 1h -skip '^TestKernel' $(RACED) $(REPORT)

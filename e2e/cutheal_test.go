@@ -29,7 +29,7 @@ type cutHeal struct {
 // $SWARMNET_SCHEDULES is the number of schedules (`make schedules` runs 20), $SWARMNET_CUT the seconds without a link
 // in each (30), and $SWARMNET_SEED the seed of the first.
 func TestE2ECutAndHeal(t *testing.T) {
-	long(t)
+	slow(t, 30)
 	c := &cutHeal{cluster: up(t), watches: map[string]*background{}, tmp: map[string]bool{}}
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")
 	for _, flags := range []string{"web --replicas 4 --publish 8080:80", "rr --replicas 3 --endpoint-mode dnsrr", "glob --mode global"} {

@@ -110,7 +110,7 @@ func (c engineLab) dockersAreMembers() {
 	c.until("n2", "absent veth /proc/net/dev")
 }
 
-func TestContainersOfDockerOutliveRestarts(t *testing.T) {
+func TestContainersLongOfDockerOutliveRestarts(t *testing.T) {
 	c := upWithDocker(t, "n1", "n2")
 	member := dockerRun("--name member --restart always --network app -l swarmnet.service=web")
 	c.do("n1", member)

@@ -102,7 +102,7 @@ func (w lanWatch) longest(is func(macs []string) bool) (most int) {
 }
 
 func TestE2EFloatingFaults(t *testing.T) {
-	long(t)
+	slow(t, 35)
 	floatingFaults(t, 8)
 }
 

@@ -15,7 +15,7 @@ import (
 
 func main() {
 	seed := flag.String("seed", "", "chooses the sample")
-	seconds := flag.Int("seconds", 240, "sum of the durations in the sample")
+	seconds := flag.Int("seconds", 180, "sum of the durations in the sample")
 	flag.Parse()
 	if err := run(flag.Arg(0), *seed, *seconds); err != nil {
 		fmt.Fprintln(os.Stderr, "tiers:", err)
