@@ -18,12 +18,17 @@ var errStarting = status.Error(codes.Unavailable, "this manager is still startin
 
 // rpcError converts an error of the raft group to a gRPC error for a caller of this manager.
 func (m *Manager) rpcError(err error) error {
+	return m.callError(err, ": it is not known whether the change was made")
+}
+
+// callError does the work of rpcError. It adds doubt to the text of a timeout.
+func (m *Manager) callError(err error, doubt string) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, raftnode.ErrDiskHangs) && errors.Is(err, context.DeadlineExceeded):
-		return status.Errorf(codes.Unavailable, "%v: it is not known whether the change was made; "+
-			"`swarmnet doctor` there looks at the disk", raftnode.ErrDiskHangs)
+		return status.Errorf(codes.Unavailable, "%v%s; `swarmnet doctor` there looks at the disk",
+			raftnode.ErrDiskHangs, doubt)
 	case errors.Is(err, raftnode.ErrDiskHangs):
 		return status.Errorf(codes.Unavailable, "%v: ask another one", raftnode.ErrDiskHangs)
 	case errors.Is(err, raftnode.ErrNoQuorum):
@@ -43,7 +48,7 @@ func (m *Manager) rpcError(err error) error {
 	case errors.Is(err, raftnode.ErrChange):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	case errors.Is(err, context.DeadlineExceeded):
-		return status.Error(codes.Unavailable, "the managers did not answer in time: it is not known whether the change was made"+m.slowest())
+		return status.Error(codes.Unavailable, "the managers did not answer in time"+doubt+m.slowest())
 	case errors.Is(err, context.Canceled):
 		return status.Error(codes.Canceled, "the call was cancelled")
 	}

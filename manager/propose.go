@@ -88,7 +88,7 @@ func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller
 }
 
 func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, data []byte) ([]state.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout+lag.Grace())
+	ctx, cancel := lag.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	start := time.Now()
 	v, err := node.Propose(ctx, data)
@@ -109,9 +109,9 @@ func (m *Manager) Linearize(ctx context.Context) error {
 	if node == nil {
 		return errStarting
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout+lag.Grace())
+	ctx, cancel := lag.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	return m.rpcError(node.Linearize(ctx))
+	return m.callError(node.Linearize(ctx), "")
 }
 
 // Changes returns the events after a revision, or OUT_OF_RANGE if they are no longer retained.

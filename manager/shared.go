@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -94,7 +95,7 @@ func (s *sharedEntries) after(actor caller) *sharedEntry {
 
 // proposeShared replicates one command, in an entry with those of concurrent callers.
 func (m *Manager) proposeShared(ctx context.Context, node *raftnode.Node, actor caller, c state.Command) ([]state.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := lag.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	e, index, propose := m.shared.join(actor, c)
 	if propose {
@@ -114,9 +115,9 @@ func (m *Manager) proposeShared(ctx context.Context, node *raftnode.Node, actor 
 	case <-e.done:
 	case <-ctx.Done():
 		if m.Raft().Leader == 0 {
-			return nil, m.rpcError(fmt.Errorf("%w: %w", raftnode.ErrNoQuorum, ctx.Err()))
+			return nil, m.rpcError(fmt.Errorf("%w: %w", raftnode.ErrNoQuorum, lag.Err(ctx)))
 		}
-		return nil, m.rpcError(ctx.Err())
+		return nil, m.rpcError(lag.Err(ctx))
 	}
 	switch {
 	case index < len(e.results):

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -29,6 +30,21 @@ func AfterFunc(d time.Duration, f func()) *Timer {
 	t := &Timer{fire: func() { go f() }}
 	t.Reset(d)
 	return t
+}
+
+// WithTimeout is like context.WithTimeout, but uses a Timer. Only Err tells its timeout from a cancellation.
+func WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	t := AfterFunc(d, func() { cancel(context.DeadlineExceeded) })
+	return ctx, func() { t.Stop(); cancel(nil) }
+}
+
+// Err is like ctx.Err, but also returns context.DeadlineExceeded for the timeout of WithTimeout.
+func Err(ctx context.Context) error {
+	if context.Cause(ctx) == context.DeadlineExceeded {
+		return context.DeadlineExceeded
+	}
+	return ctx.Err()
 }
 
 // Reset restarts the timer, and empties C.

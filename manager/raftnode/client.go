@@ -6,6 +6,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/swarmnet/swarmnet/internal/lag"
 )
 
 // MaxProposal is the maximum size of a proposal in bytes. A proposal of this size fits into a gRPC message.
@@ -67,12 +69,12 @@ func (n *Node) timeoutError(ctx context.Context, verb string) error {
 	leaderID, hangs := n.core.leaderID, n.core.writes.hang
 	n.mu.Unlock()
 	if hangs {
-		return fmt.Errorf("raftnode: %s: %w: %w", verb, ErrDiskHangs, ctx.Err())
+		return fmt.Errorf("raftnode: %s: %w: %w", verb, ErrDiskHangs, lag.Err(ctx))
 	}
 	if leaderID == 0 {
-		return fmt.Errorf("raftnode: %s: %w: %w", verb, ErrNoQuorum, ctx.Err())
+		return fmt.Errorf("raftnode: %s: %w: %w", verb, ErrNoQuorum, lag.Err(ctx))
 	}
-	return fmt.Errorf("raftnode: %s: no answer from the group: %w", verb, ctx.Err())
+	return fmt.Errorf("raftnode: %s: no answer from the group: %w", verb, lag.Err(ctx))
 }
 
 // Linearize waits until the state of this node is at least as new as that of the group was at the time of the call.

@@ -1,0 +1,38 @@
+package manager
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/swarmnet/swarmnet/internal/lag"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// A command can cause the overload itself, so the grace period must also cover calls that have begun before it.
+func TestCallsWaitLongerOnAnOverloadedHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHosts(t, rand.New(rand.NewPCG(1, 1)), 3, 0)
+		one := h.list[0]
+		read := h.call(one, operation{}, func(ctx context.Context, _ *call) error { return one.manager.Linearize(ctx) })
+		write := h.call(one, operation{}, func(ctx context.Context, _ *call) error {
+			_, err := one.manager.Propose(ctx, "admin", state.RaiseLevel{Level: 2})
+			return err
+		})
+		defer lag.Start().Stop()
+		time.Sleep(answerTimeout + lag.MaxGrace/2)
+		if h.collect(); len(h.calls) != 2 {
+			t.Errorf("%d of 2 calls wait during the grace period", len(h.calls))
+		}
+		time.Sleep(lag.MaxGrace)
+		h.collect()
+		for c, want := range map[*call]string{read: "in time; ", write: "in time: it is not known whether"} {
+			if c.err == nil || !strings.Contains(c.err.Error(), want) {
+				t.Errorf("got %v, want %q", c.err, want)
+			}
+		}
+	})
+}
