@@ -151,6 +151,26 @@ func TestChainOfHolders(t *testing.T) {
 	}
 }
 
+// A new holder may still hear its predecessor. That must not count against the predecessor when the address returns.
+func TestQuickReturnLeavesNoGap(t *testing.T) {
+	for pause := 5 * tick; pause < 2*reportAfter; pause += 5 * tick {
+		w, a := settled(t, 2)
+		b := w.others(a)[0]
+		w.move(b.id)
+		for range within / tick {
+			if !w.has(b) {
+				w.run(tick)
+			}
+		}
+		w.send(a, Frame{Kind: Announce, IP: w.address.Spec.IPs[0], From: a.mac})
+		w.run(pause)
+		w.move(a.id)
+		w.run(3 * time.Second)
+		w.expect(a, "after its return")
+		w.expectNoGap()
+	}
+}
+
 func TestMoveIsCarriedOutOnceAndSoon(t *testing.T) {
 	w, a := settled(t, 2)
 	b := w.others(a)[0]

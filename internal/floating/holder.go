@@ -204,6 +204,9 @@ func (e *Election) updateOffer(now time.Time, in *Input) {
 	unwanted, moving := !in.MayKeep || in.Closing, now.Before(e.moves.until)
 	h.offerTo = e.successor(now, in)
 	h.offering = unwanted || moving || h.offerTo != ""
+	if h.offering && !h.beat.Offering { // a recent rival may take the offer, and must not be dismissed for that
+		clear(h.rivals)
+	}
 	if moving && !in.Closing {
 		h.offerTo = e.moves.to
 	} else if unwanted {
