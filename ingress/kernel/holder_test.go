@@ -16,9 +16,8 @@ import (
 )
 
 // TestKernelHeldPortRefuses checks that a bound port without rules refuses connections at once, and that no other
-// program can bind it.
+// program can bind it. It is not parallel, because a process that another test starts has the socket for a moment.
 func TestKernelHeldPortRefuses(t *testing.T) {
-	t.Parallel()
 	ns := kerneltest.NewNamespace(t)
 	h := NewHolder(ns.Path)
 	ports := []ingress.Port{
