@@ -157,6 +157,12 @@ func (t *tour) back(ctx context.Context) error {
 	if err := t.lab.WaitFormed(ctx, 3, 3, patience); err != nil {
 		return err
 	}
+	// The leader can reach a manager before that has caught up and takes commands.
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		if _, err := t.lab.Swarmnet(ctx, victim, "node", "ls"); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
 	t.measured("from power on until the node was ready again", "%.1f s", time.Since(start).Seconds())
 	if _, err := t.show(ctx, victim, "node", "ls"); err != nil {
 		return err
