@@ -7,7 +7,7 @@ func historyBugs() []Bug {
 	histories := Test{"manager", "TestHistories"}
 	return []Bug{{
 		Name: "history-stale-read", File: "manager/propose.go",
-		Old:  "	return m.rpcError(node.Linearize(ctx))",
+		Old:  `	return m.callError(node.Linearize(ctx), "")`,
 		New:  "	return nil",
 		Test: histories,
 		Why:  "A manager answers reads from its own state, which may be behind what another one has acknowledged.",
