@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -32,6 +35,17 @@ type Waiting struct {
 // It returns an error if that change was paused or rolled back, or if a node reports that it cannot serve the service.
 // For a job, it returns when the tasks have ended, with an error if one has failed.
 func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) error {
+	err := c.waitForService(ctx, changed, w)
+	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
+		return err
+	}
+	unanswered := status.Convert(err).Proto()
+	unanswered.Message += fmt.Sprintf("; the change is stored, and `swarmnet service ps %s` shows its progress",
+		changed.GetSpec().GetName())
+	return status.ErrorProto(unanswered)
+}
+
+func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) error {
 	if s, _ := wire.ServiceFromProto(changed.Service); s.Spec.Mode.IsJob() {
 		return c.waitForJob(ctx, changed.GetId(), w)
 	}

@@ -1,13 +1,36 @@
 package ops
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
+
+func TestWaitWithoutAnAnswerSaysThatTheChangeIsStored(t *testing.T) {
+	const stored = "; the change is stored, and `swarmnet service ps web` shows its progress"
+	changed := Change{Service: wire.ServiceToProto(swarmnet.Service{Spec: swarmnet.ServiceSpec{Name: "web"}})}
+	for code, want := range map[codes.Code]string{
+		codes.Unavailable:      "cause" + stored,
+		codes.DeadlineExceeded: "no answer in time: cause" + stored,
+		codes.NotFound:         "cause",
+	} {
+		c := Client{Dial: func(context.Context) (grpc.ClientConnInterface, error) {
+			return nil, status.Error(code, "cause")
+		}}
+		if err := c.WaitForService(t.Context(), changed, Waiting{}); status.Code(err) != code || Message(err) != want {
+			t.Errorf("got %v, want %s with %q", err, code, want)
+		}
+	}
+}
 
 // The problems of nodes are shown once for each reason, with the names of the nodes.
 func TestNodeProblems(t *testing.T) {
