@@ -142,9 +142,7 @@ func flushAddrs(l netlink.Link) error {
 func flushRoutes() error {
 	list, err := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: unix.RT_TABLE_UNSPEC, Protocol: nl.RouteProtocol}, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
 	for _, r := range list {
-		if r.Gw.String() != "192.168.1.1" { // the lab's route to a home's router has the same protocol
-			err = errors.Join(err, gone(netlink.RouteDel(&r)))
-		}
+		err = errors.Join(err, gone(netlink.RouteDel(&r)))
 	}
 	return err
 }

@@ -109,6 +109,6 @@ func (l *links) useGateway(own netip.Addr, gateway netip.Prefix) error {
 	}
 	return l.on(underlayDevice, func(link nl.Link) error {
 		all := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
-		return l.c.ReplaceRoute(nl.Route{Dst: all, Via: gateway.Addr(), Index: link.Index})
+		return l.c.ReplaceStaticRoute(nl.Route{Dst: all, Via: gateway.Addr(), Index: link.Index})
 	})
 }

@@ -183,9 +183,16 @@ func toRoute(r Route) *netlink.Route {
 }
 
 // ReplaceRoute adds a route, or replaces the one to the same destination in the same table.
-func (c *Conn) ReplaceRoute(r Route) error {
+func (c *Conn) ReplaceRoute(r Route) error { return c.replaceRoute(r, RouteProtocol) }
+
+// ReplaceStaticRoute is ReplaceRoute for a route that belongs to the host, and does not count as ours.
+func (c *Conn) ReplaceStaticRoute(r Route) error { return c.replaceRoute(r, unix.RTPROT_STATIC) }
+
+func (c *Conn) replaceRoute(r Route, protocol netlink.RouteProtocol) error {
+	route := toRoute(r)
+	route.Protocol = protocol
 	return c.adding(func() error {
-		if err := c.h.RouteReplace(toRoute(r)); err != nil {
+		if err := c.h.RouteReplace(route); err != nil {
 			return fmt.Errorf("cannot set route to %s: %w", r.Dst, err)
 		}
 		return nil
