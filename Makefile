@@ -196,7 +196,7 @@ e2e-databases: build $(LEVEL3) $(RELEASE) traefik docker-clients .cache/later-en
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
 CONTAINERD := $(CURDIR)/.cache/containerd
-e2e-containerd2: build $(LEVEL3) $(RELEASE) $(CONTAINERD)/stamp ## containers on containerd 2
+e2e-containerd2: build $(LEVEL3) $(RELEASE) docker-clients $(CONTAINERD)/stamp ## containers on containerd 2
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
 	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm|^TestContainersLong(An|By|OfServices|OfPublic|AreFound|VPN)' ./e2e $(REPORT)
