@@ -160,6 +160,7 @@ func (p *postgres) commands() []change {
 			p.sh("n1", "swarmnet service rm db; "+createPostgres+"pg; swarmnet service rm pg; "+createPostgres+"db")
 		}},
 		{"move and back", func() {
+			p.awaitContainerd("n2", "n3") // after a power cut, it starts later than the daemon
 			p.must("n1", "volume", "move", "data", map[string]string{"n2": "n3", "n3": "n2"}[own])
 			prune()
 			p.check()
