@@ -231,7 +231,7 @@ DISK := .cache/vm/debian.img
 BOOT  = $(GO) run ./e2e/vm -icount -timeout 2h -files $(VM) $(if $(filter $(DISK),$^),-disk $(DISK)) $(VMFLAGS)
 # guest takes the packages whose tests it needs, and the flags and script of the machine.
 define guest
-rm -rf $(VM) && mkdir -p $(VM) && cp $(BIN)/swarmnet e2e/vm/common.sh $(VM)/
+rm -rf $(VM) && mkdir -p $(VM) && cp $(BIN)/swarmnet e2e/vm/common.sh $(VM)/ && tar -cf $(VM)/examples.tar examples
 for p in $(1); do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
 $(BOOT) $(2) | $(CHECK)
 endef
@@ -250,7 +250,7 @@ bench-swarm: build $(DISK) ## the data path against Docker Swarm's
 .cache/vm/%/root:
 	.ci/install busybox-static debian-archive-keyring mmdebstrap
 	e2e/vm/kernel.sh $* $(CURDIR)/$(@D)
-$(DISK):
+$(DISK): e2e/vm/disk.sh
 	.ci/install debian-archive-keyring e2fsprogs mmdebstrap
 	e2e/vm/disk.sh $(CURDIR)/$@
 

@@ -4,6 +4,10 @@ run e2e '^TestE2E(FastPath|FloatingKeepsConnections|ConnectionsToDeadTasksAreRes
 run e2e '^TestE2EConnectionsToTasks$/stopping'
 run e2e '^TestE2E(Homes|EgressOnEveryWay|EgressThroughAnotherNode)$'
 run e2e '^TestE2E(PublishedPort|UDPClientMoves|BalancerIsTold|NodeDies|IngressGrows|Limits|LimitsInDelegatedCgroup)$'
+tar -C / -xf examples.tar
+modprobe -a overlay tun wireguard
+cp /bin/false /usr/bin/wireguard-go # the server and the client must use the kernel
+SWARMNET_REQUIRE_CONTAINERS=1 run e2e '^TestContainersLongVPNAtHome$'
 export SWARMNET_BALANCER=ipvs
 run e2e '^TestE2E(NamesAndVIP|PolicyOnEveryWay|FlowsOnEveryWay|ExternalService|IPVSRepaired|IPVSBesideOtherBalancers)$'
 run agent '^TestKernelHealing$'
