@@ -225,7 +225,7 @@ soak: build ## chaos under load, for DURATION
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) SWARMNET_SEED=$(SEED) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
 
 # Tests on Debian's kernels in virtual machines. Their clocks count instructions, so a busy host fails no test.
-.PHONY: e2e-kernels e2e-kernel-bullseye e2e-kernel-forky bench-swarm
+.PHONY: e2e-kernels e2e-kernel-bullseye e2e-kernel-forky bench-swarm bench-homes
 VM    = .cache/vm/$@
 DISK := .cache/vm/debian.img
 BOOT  = $(GO) run ./e2e/vm -icount -timeout 2h -files $(VM) $(if $(filter $(DISK),$^),-disk $(DISK)) $(VMFLAGS)
@@ -247,6 +247,9 @@ e2e-kernel-bullseye e2e-kernel-forky: e2e-kernel-%: build $(DISK) .cache/vm/%/ro
 bench-swarm: build $(DISK) ## the data path against Docker Swarm's
 	mkdir -p $(VM) && cp $(BIN)/swarmnet $(VM)/ && $(GO) build -o $(VM)/ ./bench
 	$(BOOT) bench/swarm.sh
+bench-homes: build $(RELEASE) ## the paths of outbound-only workers, with the kernel's WireGuard
+	mkdir -p $(VM) && cp $(BIN)/swarmnet $(VM)/ && cp $(RELEASE) $(VM)/release && $(GO) build -o $(VM)/ ./bench
+	$(BOOT) bench/homes.sh
 .cache/vm/%/root:
 	.ci/install busybox-static debian-archive-keyring mmdebstrap
 	e2e/vm/kernel.sh $* $(CURDIR)/$(@D)
