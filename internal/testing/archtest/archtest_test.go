@@ -130,9 +130,9 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// TestKernelNetwork checks that only the listed packages use a library for the kernel's network, and that each of
+// TestNetworkUsers checks that only the listed packages use a library for the kernel's network, and that each of
 // them does.
-func TestKernelNetwork(t *testing.T) {
+func TestNetworkUsers(t *testing.T) {
 	for _, p := range list(t) {
 		i := slices.IndexFunc(p.Imports, func(imp string) bool {
 			return slices.ContainsFunc(networkLibraries, func(l string) bool { return pathWithin(imp, l) })
@@ -192,7 +192,9 @@ func pathWithin(imp, root string) bool { return imp == root || strings.HasPrefix
 
 func list(t *testing.T) []pkg {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Name,Dir,GoFiles,Imports", module+"/...").Output()
+	cmd := exec.Command("go", "list", "-json=ImportPath,Name,Dir,GoFiles,Imports", module+"/...")
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
