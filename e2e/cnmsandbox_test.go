@@ -64,6 +64,9 @@ func TestE2EConnectLive(t *testing.T) {
 			d.Err = err.Error()
 		}
 	})
+	const openedOne = `Tcp: (\S+ ){4}1 ` // ActiveOpens
+	c.awaitOutput("n1", "swarmnet exec a cat /proc/net/snmp", openedOne)
+	web := c.addr("web", "one")
 	for range 3 {
 		c.must("n1", "network", "connect", "--alias", "nick", "--ip", "10.9.2.77", "two", "a")
 		if got := c.interfaces("a"); len(got) != 2 {
@@ -71,12 +74,14 @@ func TestE2EConnectLive(t *testing.T) {
 		}
 		c.names("b", "nick", "10.9.2.77")
 		c.names("b", "a", "10.9.2.77")
+		c.names("a", "web", web)
 		c.must("n1", "network", "disconnect", "two", "a")
 		if got := c.interfaces("a"); len(got) != 1 {
 			t.Errorf("disconnected, the interfaces are %v", got)
 		}
 		c.names("b", "nick")
 		c.names("b", "a")
+		c.names("a", "web", web)
 	}
 	wg.Wait()
 	if d.Err != "" || d.Octets != octets {

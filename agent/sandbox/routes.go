@@ -13,6 +13,9 @@ import (
 // If a sandbox has several gateways, each interface with a gateway has its own routing table. Its number is derived
 // from the name of the interface. A rule for each address of the interface selects the table, before the main table
 // (ip-rule(8)).
+//
+// With the first rule of a namespace, the kernel splits the local table from the main one (fib_unmerge). A packet to a
+// local address can be lost at that instant. An early split would avoid that, but slow down every sandbox.
 const (
 	firstTable   = 1000
 	fromPriority = 1000
