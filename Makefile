@@ -118,7 +118,7 @@ test-oracles: ## compare the Compose reader with Docker's
 	cd internal/docker/compose/oracle && $(TEST) -mod=mod .
 
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
-BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./manager/dispatcher
+BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./gossip/member ./manager/dispatcher
 RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES)),$(UNIT))
 # test-race takes the packages of the daemon that start goroutines, and race-packages compiles them ahead of it.
 # e2e-race has the command line.
