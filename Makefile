@@ -22,14 +22,15 @@ TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
 NODE      := $(CURDIR)/.cache/node
 ETCD      := .cache/etcd/etcd
-# The releases of the feature levels 1, 3 and 4, built from the repository's history. A shallow clone lacks them.
-FIRST     := d4e4607
-THIRD     := a56c981
-LATEST    := 3bb1ba2
+# The releases of the feature levels 1, 3, 4 and 5, built from the repository's history. A shallow clone lacks them.
+LATEST    := efc8b0ad
 program    = $(if $(shell git rev-parse -q --verify '$(1)^{commit}' 2>/dev/null),$(CURDIR)/.cache/$(1)/bin/swarmnet)
-OLD       := $(call program,$(FIRST))
-LEVEL3    := $(call program,$(THIRD))
+OLD       := $(call program,d4e4607)
+LEVEL3    := $(call program,a56c981)
+LEVEL4    := $(call program,3bb1ba2)
+LEVEL5    := $(call program,efc8b0ad)
 RELEASE   := $(call program,$(LATEST))
+RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5)
 # Packages with tests of the kernel's side, and those that need no kernel (whole clusters have their own target).
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e /planted)
@@ -89,6 +90,7 @@ test-kernel: $(BIN)/nsexec ## the quick tests of kernel code
 	SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) $(KERNELTESTS) $(REPORT)
 
 E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
+  SWARMNET_LEVEL4=$(filter $(LEVEL4),$^) SWARMNET_LEVEL5=$(filter $(LEVEL5),$^) \
   SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 1h -p 1
 e2e: build $(CNI)/stamp ## the quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
@@ -153,7 +155,7 @@ NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
 tier = tests=$$($(GO) run ./internal/testing/tiers $(1)); NODE_PATH=$(NODE)/node_modules $(E2E) -run "$$tests" ./e2e $(REPORT)
 e2e-long: build $(CNI)/stamp $(LEVEL3) $(RELEASE) $(NODEJS) ## the long tests of clusters
 	$(call tier,long)
-e2e-slow e2e-sample: build $(CNI)/stamp $(OLD) $(LEVEL3) $(RELEASE) $(NODEJS)
+e2e-slow e2e-sample: build $(CNI)/stamp $(RELEASES) $(NODEJS)
 e2e-slow: ## the slow tests of clusters
 	.ci/install $(ENGINES)
 	$(call tier,slow)
@@ -184,7 +186,7 @@ docker-clients:
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
 DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
-e2e-databases: build $(LEVEL3) $(RELEASE) traefik docker-clients .cache/later-engines ## real databases, and the slow tests with containers
+e2e-databases: build $(LEVEL3) $(LEVEL4) $(RELEASE) traefik docker-clients .cache/later-engines ## real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools
 	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
@@ -196,7 +198,7 @@ e2e-databases: build $(LEVEL3) $(RELEASE) traefik docker-clients .cache/later-en
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
 CONTAINERD := $(CURDIR)/.cache/containerd
-e2e-containerd2: build $(LEVEL3) $(RELEASE) docker-clients $(CONTAINERD)/stamp ## containers on containerd 2
+e2e-containerd2: build $(LEVEL3) $(LEVEL4) $(RELEASE) docker-clients $(CONTAINERD)/stamp ## containers on containerd 2
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
 	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm|^TestContainersLong(An|By|OfServices|OfPublic|AreFound|VPN)' ./e2e $(REPORT)
@@ -215,8 +217,8 @@ $(CURDIR)/.cache/%/bin/swarmnet:
 	rm -rf .cache/$* && mkdir -p .cache/$*
 	git archive $* | tar -x -C .cache/$*
 	cd .cache/$* && $(GO) build -ldflags '-s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$*' -o $@ ./cmd/swarmnet
-release-program: $(OLD) $(LEVEL3) $(RELEASE)
-e2e-upgrade: build $(OLD) $(LEVEL3) $(RELEASE) ## upgrades from each release
+release-program: $(RELEASES)
+e2e-upgrade: build $(RELEASES) ## upgrades from each release
 	$(E2E) -v -run '^TestE2EUpgrade' ./e2e
 
 # Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-slow` has minutes of it, and a fixed walk of members. A failure prints its seed and steps.

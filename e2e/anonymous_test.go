@@ -63,7 +63,7 @@ func (d dockerNode) composeUp(value string) {
 
 func TestContainersLongUpgradeNamesVolumes(t *testing.T) {
 	needContainers(t, "docker", "docker-compose")
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL4")
 	t.Parallel()
 	d := dockerNode{page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}}}
 	d.succeeds(d.StartVersion(t.Context(), "n1", release))

@@ -149,7 +149,7 @@ func TestE2EEgressThroughAnotherNode(t *testing.T) {
 func TestE2EEgressAndOlderWorker(t *testing.T) {
 	t.Parallel()
 	slow(t, 15)
-	old := os.Getenv("SWARMNET_RELEASE")
+	old := os.Getenv("SWARMNET_LEVEL4")
 	if old == "" {
 		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")
 	}

@@ -81,10 +81,10 @@ func TestE2EFloatingProxyUpdateFailsNoRequest(t *testing.T) {
 	t.Logf("%d requests", len(replies))
 }
 
-// Nodes of the latest release and of this version agree on one holder.
+// Nodes of the release of level 4 and of this version agree on one holder.
 func TestE2EFloatingBesideTheRelease(t *testing.T) {
 	slow(t, 30)
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL4")
 	t.Parallel()
 	cfg := lab.Config{Binary: release, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
 	c := cluster{labtest.Up(t, cfg), t}

@@ -15,7 +15,7 @@ import (
 // keep their words in a snapshot, and compare their states after the upgrade.
 func TestE2EUpgradeAcrossARewording(t *testing.T) {
 	slow(t, 25)
-	r := upRolling(t, releasedProgram(t, "SWARMNET_RELEASE"), 1)
+	r := upRolling(t, releasedProgram(t, "SWARMNET_LEVEL4"), 1)
 	const words = "is in use by service"
 	program, err := os.ReadFile(binary)
 	r.succeeds(err)

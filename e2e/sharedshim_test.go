@@ -84,7 +84,7 @@ func TestContainersLongAreFencedOneByOne(t *testing.T) {
 
 func TestContainersLongKeepTheirShimsThroughVersions(t *testing.T) {
 	needContainers(t)
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL4")
 	t.Parallel()
 	p := page{hosts(t, 1)}
 	p.withWhoami("n1")

@@ -118,8 +118,13 @@ func (r *rolling) waitLevel(want int) {
 // the cluster gets this version for good.
 func TestE2EUpgradeFromRelease(t *testing.T) {
 	long(t)
-	const releaseLevel = 4
+	const releaseLevel = 5
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_RELEASE"), releaseLevel)
+}
+
+func TestE2EUpgradeFromLevel4(t *testing.T) {
+	slow(t, 50)
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL4"), 4)
 }
 
 func TestE2EUpgradeFromLevel3(t *testing.T) {
@@ -152,6 +157,12 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 	friend := c.service("friend", "--network inner --constraint node.hostname==n1")[0]
 	stranger := c.service("stranger", "--network inner --constraint node.hostname==n2")[0]
 	guarded := "--network inner --constraint node.hostname==n4 --allow-from friend " + limits
+	hasEgress := releaseLevel >= swarmnet.EgressLevel
+	outside := at6(lab.Addr(lab.Outside), 9090)
+	if hasEgress {
+		guarded += " --allow-to none"
+		c.start(lab.Outside, "whoami", "--port", "9090")
+	}
 	servers := map[string]policyClient{"first": c.service("first", guarded)[0]}
 	if releaseLevel < swarmnet.BudgetLevel {
 		c.do("service create -d --name patient --restart-max-attempts 99999 -- sleep 1d")
@@ -171,8 +182,10 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 				r.roll(n, program, args...)
 				if program == binary && n == "n1" { // among nodes of the release
 					r.healthy(n)
-					r.useUpAttempts()
-					c.do("service rm flaky")
+					if releaseLevel < swarmnet.CountingLevel {
+						r.useUpAttempts()
+						c.do("service rm flaky")
+					}
 				}
 			}
 		})
@@ -183,6 +196,10 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 		for name, task := range servers {
 			c.allowed(friend, name+":80")
 			c.denied(stranger, name+":80")
+			if hasEgress {
+				c.allowed(friend, outside)
+				c.denied(task, outside)
+			}
 			if got := r.must(task.node, "exec", task.task, "--", "sh", "-c", "ulimit -n"); got != "333" {
 				t.Errorf("with %s, %s may open %q files", what, name, got)
 			}

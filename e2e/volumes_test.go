@@ -211,7 +211,7 @@ func TestContainersLongBackUpAVolume(t *testing.T) {
 func TestContainersLongUpgradeFindsVolumes(t *testing.T) {
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
-	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_RELEASE"), Managers: 1, Workers: 2}), t}
+	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_LEVEL4"), Managers: 1, Workers: 2}), t}
 	c.withImage(programImage(t, witnessImage, witness+"trap exit TERM; sleep 1d & wait"), "n2", "n3")
 	for _, name := range []string{"gone", "idle"} {
 		c.sh("n1", createWitness+" --name "+name+" -v "+name+":/data"+onN3)

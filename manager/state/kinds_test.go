@@ -83,10 +83,10 @@ func imageOf(t *testing.T, s *State) []byte {
 	return b.Bytes()
 }
 
-// TestSnapshotOfTheReleaseKeepsItsBytes restores snapshots with every kind of their level, which the commits a56c981
-// and 3bb1ba2 have written. Their footers have the hash.
+// TestSnapshotOfTheReleaseKeepsItsBytes restores snapshots with every kind of their level, which the commits a56c981,
+// 3bb1ba2 and efc8b0ad have written. Their footers have the hash.
 func TestSnapshotOfTheReleaseKeepsItsBytes(t *testing.T) {
-	for _, name := range []string{"level3", "level4"} {
+	for _, name := range []string{"level3", "level4", "level5"} {
 		t.Run(name, func(t *testing.T) { keepsItsBytes(t, "testdata/"+name+".snapshot") })
 	}
 }
