@@ -200,7 +200,8 @@ func (u swarmUser) stackFiles() {
 	u.file("key", "one")
 	const theirs, ours = "docker stack deploy -c stack.yml shop", "swarmnet stack deploy -c stack.yml shop"
 	const versions = "swarmnet service inspect --format '{{.Update.SpecVersion}}' shop_web shop_idle"
-	u.docker(0, "docker stack --help | absent '^  config' || docker stack config -c stack.yml | grep www")
+	u.docker(0, "docker stack --help >help")
+	u.docker(0, "absent '^  config' help || docker stack config -c stack.yml | grep www")
 	u.docker(0, theirs, "Creating network", "Creating service shop_")
 	u.dockerSoon("docker stack services shop", "1/1")
 	task := u.docker(0, "docker stack ps -q shop")
@@ -241,7 +242,8 @@ func (u swarmUser) objects() {
 		docker context create far --docker host=tcp://192.0.2.1:2376,ca=ann/ca.pem,cert=ann/cert.pem,key=ann/key.pem
 		echo typed | docker --context far exec -i box cat; docker --context far node ls`, "typed", "Leader")
 	u.docker(0, "docker network disconnect mine box; docker kill box; docker wait box; docker rm box")
-	u.dockerSoon("docker network prune -f --filter label=l >/dev/null; docker network ls -q -f label=l | wc -l", "0")
+	u.dockerSoon("docker network prune -f --filter label=l >/dev/null; "+
+		"docker network ls -q -f label=l >left && wc -l <left", "0")
 	u.docker(0, "docker events --since 1h --until $(date +%s.%N) -f container=box", "container create",
 		"container start", "container die", "exitCode=137", "container destroy")
 }

@@ -218,7 +218,7 @@ func TestE2EFlowsOverTime(t *testing.T) {
 	c.says("n1", "flows", 0, "not counted: onhost.1.")
 	c.succeeds(c.Stop("n2", false))
 	c.succeeds(c.Start(t.Context(), "n2", "--flows", "off"))
-	soon("! (nft list ruleset; " + inDB + "list ruleset) | grep seen_")
+	c.awaitScript(script{node: "n2", text: "nft list ruleset; " + inDB + "list ruleset", lacks: "seen_"})
 	c.do("service update db --label-add all-nodes-know=off")
 	visit("second")
 	c.says("n1", "flows", 0, "node n2: nothing is counted: its daemon runs with --flows off")

@@ -220,7 +220,7 @@ func TestE2EHomeWithoutTheFlag(t *testing.T) {
 		}
 	}
 	c.must("n2", "cluster", "leave")
-	c.sh("n2", join("worker")+" --outbound-only | absent warning")
+	c.lacks("n2", join("worker")+" --outbound-only", "warning")
 	c.healthy("n1")
 
 	t.Log("a host with the same name and address in another home does not replace it")

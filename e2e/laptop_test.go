@@ -86,7 +86,7 @@ func TestContainersNeedNoRegistry(t *testing.T) {
 
 	t.Log("the spare copy outlives the node that has loaded an image")
 	c.awaitOutput("n1", "swarmnet images", "private")
-	c.sh("n2", "swarmnet images | absent private")
+	c.lacks("n2", "swarmnet images", "private")
 	c.suffer("n3", daemonKilled)
 	c.sh("n1", create+"localhost/private:1 --name again --constraint node.hostname==n2 2>&1", "no answer from n3")
 }

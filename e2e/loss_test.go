@@ -121,7 +121,7 @@ func TestE2EDeadDataPath(t *testing.T) {
 	c.bash("n1", "swarmnet service create --name near --network host -- sleep 1d 2>&1", "answering on 3 of 3 nodes")
 	end()
 	c.awaitSpread("n1", 8090, 3)
-	c.awaitOutput("n1", "swarmnet node ls 2>&1 | grep -c Warning", "^0$")
+	c.awaitScript(script{node: "n1", text: "swarmnet node ls 2>&1", lacks: "Warning"})
 
 	t.Log("one way between two nodes")
 	c.sh("n3", fmt.Sprintf("nft add table inet one '{ chain c { type filter hook input priority 0; "+

@@ -71,7 +71,8 @@ func TestE2ERemoteCommands(t *testing.T) {
 			"9000000", "hello", "sleep 1d", "status 7", "web.1.")
 	}
 	c.sh("n2", "swarmnet volume inspect far")
-	c.sh("n1", "swarmnet volume ls | absent far; swarmnet __complete exec w", "web.1")
+	c.lacks("n1", "swarmnet volume ls", "far")
+	c.sh("n1", "swarmnet __complete exec w", "web.1")
 	c.sh(lab.Outside, reader+"test $(swarmnet stats -q all web.1 | wc -l) = 3")
 	c.sh(lab.Outside, admin+"swarmnet --node n2 doctor --local || true", "has 192.0.2.2")
 	fails(125, admin+"swarmnet exec all true", "service all has 2 tasks")
@@ -90,7 +91,8 @@ func TestE2ERemoteCommands(t *testing.T) {
 	fails(1, saved+"unset SWARMNET_HOST; SWARMNET_CONTEXT=test swarmnet node ls", `no context "test"`)
 	fails(1, saved+"swarmnet context rm prod", "current")
 	fails(2, saved+"swarmnet --context prod lab ls", "this machine")
-	c.sh(lab.Outside, saved+"swarmnet context use default; swarmnet context rm prod; swarmnet context ls | absent prod")
+	c.sh(lab.Outside, saved+"swarmnet context use default; swarmnet context rm prod")
+	c.lacks(lab.Outside, saved+"swarmnet context ls", "prod")
 
 	t.Log("a forwarded port outlasts an update and the restart of both daemons")
 	forward := c.startCommand(lab.Outside, "sh", "-c", operator+"exec swarmnet port-forward web 8000:80")
@@ -112,7 +114,7 @@ func TestE2ERemoteCommands(t *testing.T) {
 	shell.prints(t, "in\n")
 	c.must("n1", "cluster", "admin-cert", "revoke", "admin")
 	shell.prints(t, "was revoked")
-	c.awaitScript(script{node: "n1", text: "swarmnet top web.1 | absent 77d"})
+	c.awaitScript(script{node: "n1", text: "swarmnet top web.1", lacks: "77d"})
 
 	c.stopDaemon("n2")
 	c.refused("n1", 125, []string{"node n2"}, "exec", "web.1", "true")

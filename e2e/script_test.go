@@ -17,21 +17,24 @@ type script struct {
 	shell      string   // with its options; the default is "sh -ec", because the virtual machine has no bash
 	status     int      // or anyStatus
 	pieces     []string // of the standard output
+	lacks      string   // must not be in the standard output
 }
 
 const anyStatus = -1
 
-// absent is grep that succeeds only if it has read all its input and found nothing. Scripts use it instead of a
-// negated grep, which also passes if grep fails, and which `set -e` ignores.
-const absent = `absent() { grep "$@" && return 1; [ $? = 1 ]; }; `
+// absent is grep that succeeds only if it has read its files and found nothing. Scripts use it instead of a negated
+// grep, which also passes if grep fails, and which `set -e` ignores. It cannot read from a pipe, because a command that
+// fails prints nothing either: cluster.lacks checks a command's output.
+const absent = `absent() { grep "$@" 0>/dev/null && return 1; [ $? = 1 ]; }; `
 
-var negatedGrep = regexp.MustCompile(`(^|[\s;'"])! +([^;\n]*\| *)?grep `)
+// vacuous matches the checks for a missing text that pass if a command fails.
+var vacuous = regexp.MustCompile(`(^|[\s;'"])! +(([({].*[)}]|[^;\n]*) *\| *)?grep |[^|]\|&?\s*absent `)
 
 // runScript returns an error with the script's output unless the result is as expected.
 func (c cluster) runScript(s script) (lab.Result, error) {
 	c.t.Helper()
-	if negatedGrep.MatchString(s.text) {
-		c.t.Fatalf("%s: use absent instead of a negated grep", s.text)
+	if vacuous.MatchString(s.text) {
+		c.t.Fatalf("%s: this passes if a command fails: use lacks, or absent with a file", s.text)
 	}
 	r, err := c.Run(c.t.Context(), s.node, append(strings.Fields(cmp.Or(s.shell, "sh -ec")), absent+s.text)...)
 	if err == nil && s.status != anyStatus && r.Code != s.status {
@@ -41,6 +44,9 @@ func (c cluster) runScript(s script) (lab.Result, error) {
 		if err == nil && !strings.Contains(r.Stdout, p) {
 			err = fmt.Errorf("the output lacks %q", p)
 		}
+	}
+	if err == nil && s.lacks != "" && strings.Contains(r.Stdout, s.lacks) {
+		err = fmt.Errorf("the output has %q", s.lacks)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %s: %w\n%s%s", s.node, s.text, err, r.Stdout, r.Stderr)
@@ -70,6 +76,12 @@ func (c cluster) awaitScript(s script) {
 func (c cluster) sh(node, text string, pieces ...string) string {
 	c.t.Helper()
 	return strings.TrimSpace(c.mustScript(script{node: node, text: text, pieces: pieces}))
+}
+
+// lacks runs a script on a node. Each command must succeed, and the output must not have the piece.
+func (c cluster) lacks(node, text, piece string) {
+	c.t.Helper()
+	c.mustScript(script{node: node, text: text, lacks: piece})
 }
 
 // bash is sh for bash. The test continues after a failure.
@@ -104,10 +116,36 @@ func (c cluster) awaitOutput(node, text, want string) {
 func TestE2EScriptsCanFail(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
-	c.sh("n1", "echo hay | absent needle; echo done", "done")
-	for _, text := range []string{"echo needle | absent needle; echo done", "absent needle /nowhere; echo done", ":"} {
-		if _, err := c.runScript(script{node: "n1", text: text, pieces: []string{"done"}}); err == nil {
-			t.Errorf("%s passes", text)
+	c.sh("n1", "echo hay >/run/stack; absent needle /run/stack; echo done", "done")
+	c.lacks("n1", "echo hay", "needle")
+	for _, s := range []script{
+		{text: "absent hay /run/stack; echo done"},
+		{text: "absent needle /nowhere; echo done"},
+		{text: "false | { absent needle; }; echo done"},
+		{text: ":", pieces: []string{"done"}},
+		{text: "echo needle", lacks: "needle"},
+		{text: "false; echo hay", lacks: "needle"},
+	} {
+		s.node = "n1"
+		if _, err := c.runScript(s); err == nil {
+			t.Errorf("%+v passes", s)
+		}
+	}
+}
+
+func TestVacuousChecksAreRefused(t *testing.T) {
+	for text, want := range map[string]bool{
+		"ls | absent x":         true,
+		"ls |\n absent x":       true,
+		"! grep x file":         true,
+		"! ls | grep x":         true,
+		"! (ls; ls) | grep x":   true,
+		"ls || absent x file":   false,
+		"! false; ls | grep x":  false,
+		"ls >all; absent x all": false,
+	} {
+		if got := vacuous.MatchString(text); got != want {
+			t.Errorf("%q is refused: %t", text, got)
 		}
 	}
 }

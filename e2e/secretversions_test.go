@@ -91,7 +91,9 @@ swarmnet service create --name web --label a=b --constraint node.hostname==n2 --
 		"swarmnet service update -d web --constraint-rm node.hostname==n2")
 	c.inTask("n3", "web", reads, planted+"-two")
 	c.bash("n3", "swarmnet service rm web; swarmnet secret rm db; swarmnet config rm hello")
-	c.bash("n3", "cat /proc/[0-9]*/mountinfo | absent /secrets") // processes may exit meanwhile
+	// cat fails if a process exits meanwhile, so the output shows that it has read the others.
+	c.mustScript(script{node: "n3", text: "cat /proc/[0-9]*/mountinfo", status: anyStatus,
+		pieces: []string{" /proc "}, lacks: "/secrets"})
 }
 
 // showsNoSecret collects all that each role can ask n1 for. It leaves a sealed backup in dir.

@@ -72,7 +72,8 @@ func (s stacks) webapp() {
 		"Updating service webapp_web")
 	s.soon(visit, "visit ")
 	s.run(0, visit+"; swarmnet stack ps -q webapp | wc -l", "!visit 2\n", "\n6\n")
-	s.run(0, "swarmnet stack rm webapp; swarmnet network ls | grep -c webapp || true", "\n0\n")
+	s.run(0, "swarmnet stack rm webapp")
+	s.lacks("n1", "swarmnet network ls", "webapp")
 	s.run(0, "DB_PASSWORD=two "+deployExample+"webapp")
 }
 

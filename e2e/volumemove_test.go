@@ -109,7 +109,7 @@ func TestContainersLongMovesAreInterrupted(t *testing.T) {
 		c.mustSoon("n1", "volume", "move", "data", to)
 		c.runsOn("db", to)
 		c.sh("n1", sum+"; swarmnet --node "+from+" volume rm data", rows)
-		c.awaitScript(script{node: to, text: "ls -a " + c.volumesOf(to) + " | absent staged"})
+		c.awaitScript(script{node: to, text: "ls -a " + c.volumesOf(to), lacks: "staged"})
 		from, to = to, from
 	}
 }

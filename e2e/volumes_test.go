@@ -87,8 +87,8 @@ func TestContainersFollowTheirVolumes(t *testing.T) {
 	t.Log("a volume is in use while a service needs it")
 	kept := func() (advice string) {
 		c.awaitOutput("n2", "swarmnet volume ls --format {{.UsedBy}}", "^service db$")
-		c.sh("n2", dockerAPI+`{ swarmnet volume prune -af; docker volume prune -f --filter all=1
-			docker volume ls -qf dangling=true; } | absent data`)
+		c.lacks("n2", dockerAPI+`swarmnet volume prune -af; docker volume prune -f --filter all=1
+			docker volume ls -qf dangling=true`, "data")
 		c.advises("n2", dockerAPI+"docker volume rm -f data", "service db")
 		return c.advises("n2", "swarmnet volume rm data", "service db")
 	}
@@ -100,7 +100,8 @@ func TestContainersFollowTheirVolumes(t *testing.T) {
 	c.stopDaemon("n1")
 	c.stopDaemon("n2")
 	c.startDaemon("n2")
-	c.sh("n2", kept()+"; swarmnet volume ls | absent data")
+	c.sh("n2", kept())
+	c.lacks("n2", "swarmnet volume ls", "data")
 }
 
 // sharedStack has two services with one volume, of which only the second has a constraint.
