@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 )
 
@@ -21,15 +22,16 @@ import (
 // host. The test compares the host with a model. The host is in memory and time is virtual; TestKernelRandomCommands
 // has a real host.
 func TestRandomCommands(t *testing.T) {
+	run := seeds.Take(t, sequences.Count(1940))
 	atOnce := runtime.GOMAXPROCS(0)
 	for worker := range atOnce {
 		t.Run(fmt.Sprint(worker), func(t *testing.T) {
 			t.Parallel()
-			for i := worker; i < sequences.Count(1940); i += atOnce {
+			for i := worker; i < len(run); i += atOnce {
 				dir := t.TempDir()
 				synctest.Test(t, func(t *testing.T) {
 					h := newHost()
-					q := newSequence(t, memory{h}, dir, uint64(i))
+					q := newSequence(t, memory{h}, dir, run[i])
 					q.start()
 					q.take(5 + q.rand.IntN(15))
 					if q.chance(30) {

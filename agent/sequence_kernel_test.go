@@ -22,6 +22,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 	"github.com/swarmnet/swarmnet/overlay"
 )
@@ -40,9 +41,9 @@ func TestKernelRandomCommands(t *testing.T) {
 	m := newIron(t)
 	before := m.machineWide()
 	var q *sequence
-	for i := range max(2, sequences.Count(60)) {
+	for _, seed := range seeds.Take(t, max(2, sequences.Count(60))) {
 		last := q
-		q = newSequence(t, m, m.dir, uint64(i))
+		q = newSequence(t, m, m.dir, seed)
 		if last == nil {
 			q.start()
 		} else {

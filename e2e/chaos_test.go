@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -63,17 +63,9 @@ func walkChaos(t *testing.T, program string, clocks *clocks, homes ...lab.Home) 
 	t.Logf("%d steps, %d quiet moments; of %s", c.steps, c.moments, c.loads())
 }
 
-// chaosOptions returns the seed and the duration of a random walk: those of `make soak DURATION=10m SEED=7`, or any seed and the duration given.
+// chaosOptions returns the seed and the duration of a random walk. `make soak DURATION=10m` overrides the duration.
 func chaosOptions(t *testing.T, duration time.Duration) (uint64, time.Duration) {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("SWARMNET_SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seed = n
-	}
 	if s := os.Getenv("SWARMNET_SOAK"); s != "" {
 		d, err := time.ParseDuration(s)
 		if err != nil {
@@ -81,8 +73,8 @@ func chaosOptions(t *testing.T, duration time.Duration) (uint64, time.Duration) 
 		}
 		duration = d
 	}
-	t.Logf("SEED=%d DURATION=%s", seed, duration)
-	return seed, duration
+	t.Logf("DURATION=%s", duration)
+	return seeds.First(t), duration
 }
 
 // chaos is the random walk and its model. Its decisions depend only on the seed and the model, never on observations

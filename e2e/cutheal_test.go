@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -43,12 +44,11 @@ func TestE2ECutAndHeal(t *testing.T) {
 		c.watches[n] = c.start(n, append([]string{"exec", "client", "--", "swarmnet", "probe", "names"}, watchedNames...)...)
 	}
 	c.converged(time.Now())
-	seed := number("SWARMNET_SEED", 1)
-	for i := range number("SWARMNET_SCHEDULES", 2) {
-		c.rnd = rand.New(rand.NewPCG(uint64(seed+i), 42))
-		t.Logf("seed %d: %s", seed+i, c.schedule(time.Duration(number("SWARMNET_CUT", 10))*time.Second))
+	for _, seed := range seeds.Take(t, number("SWARMNET_SCHEDULES", 2)) {
+		c.rnd = rand.New(rand.NewPCG(seed, 42))
+		t.Logf("seed %d: %s", seed, c.schedule(time.Duration(number("SWARMNET_CUT", 10))*time.Second))
 		if t.Failed() {
-			t.Fatalf("seed %d: %s", seed+i, c.describeWatches())
+			t.Fatalf("seed %d: %s", seed, c.describeWatches())
 		}
 	}
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -17,10 +16,9 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
-
-var dockerSeeds = flag.Int("docker-seeds", 4, "number of random sequences for dockerd and swarmnet")
 
 // twins sends each request to dockerd and to swarmnet, and compares the results.
 type twins struct {
@@ -288,8 +286,8 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 		w.engines[i].onEvents(&w.mu, func(m events.Message) { w.noteEvent(i, m) })
 		w.engines[i].gets(201, `POST /networks/create {"Name":"back","Driver":"overlay"}`)
 	}
-	for seed := range *dockerSeeds {
-		w.random = rand.New(rand.NewPCG(uint64(seed), 0))
+	for _, seed := range seeds.Take(t, 4) {
+		w.random = rand.New(rand.NewPCG(seed, 0))
 		for range 100 {
 			w.step()
 		}

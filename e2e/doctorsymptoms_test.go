@@ -1,12 +1,9 @@
 package e2e
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +11,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/lab"
 )
 
@@ -115,13 +113,11 @@ func randomDamage(r *rand.Rand) string {
 }
 
 // An unharmed cluster has no fault. If requests keep failing after random damage to a node, doctor names that node, or
-// its task. $SWARMNET_SEED is the first seed, and $SWARMNET_SEEDS their number.
+// its task.
 func TestE2EDoctorAtRandom(t *testing.T) {
 	slow(t, 90)
 	needs.Programs(t, "nft")
-	first, _ := strconv.ParseUint(os.Getenv("SWARMNET_SEED"), 10, 64)
-	count, _ := strconv.ParseUint(os.Getenv("SWARMNET_SEEDS"), 10, 64)
-	for seed := first; seed < first+cmp.Or(count, 24); seed++ {
+	for _, seed := range seeds.Take(t, 24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r, c := rand.New(rand.NewPCG(seed, 0)), managerWithWorkers(t, 2)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
@@ -343,7 +344,7 @@ func TestE2EEncryptionFailsClosed(t *testing.T) {
 	if err != nil {
 		schedules = 5
 	}
-	seed, _ := strconv.ParseUint(os.Getenv("SWARMNET_SEED"), 10, 64)
+	seed := seeds.First(t)
 	r := rand.New(rand.NewPCG(seed, 17))
 	s := upSecret(t, lab.Underlay{}, "--opt encrypted")
 	s.talk()

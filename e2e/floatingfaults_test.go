@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/floating"
 	"github.com/swarmnet/swarmnet/internal/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -119,7 +120,7 @@ func TestE2EFloatingFaultsAtLength(t *testing.T) {
 func floatingFaults(t *testing.T, count int) (none, two int) {
 	t.Parallel()
 	c := withFront(t, 3, 0)
-	seed := rand.Uint64()
+	seed := seeds.First(t) + uint64(count) // the long walk does not repeat the short one
 	rnd, lan, nodeOf := rand.New(rand.NewPCG(seed, 0)), c.watchFront(), map[string]string{}
 	for _, n := range three {
 		nodeOf[c.macOf(n)] = n

@@ -21,8 +21,6 @@ const (
 	// certExpiry is the shortest life of certificates. A node that sleeps so long wakes up with one that has run out.
 	certExpiry        = time.Minute
 	defaultCertExpiry = 90 * 24 * time.Hour
-	// memberSeed is the walk of `make e2e-slow`. `make soak` takes another one.
-	memberSeed = 1
 )
 
 // TestE2EMembers takes random steps that change who is in the cluster: managers are promoted and demoted, nodes are
@@ -38,9 +36,6 @@ func TestE2EMembers(t *testing.T) {
 
 func walkMembers(t *testing.T, clocks *clocks) {
 	seed, duration := chaosOptions(t, 0)
-	if duration == 0 && os.Getenv("SWARMNET_SEED") == "" {
-		seed = memberSeed
-	}
 	m := newMembers(t, seed, clocks)
 	for end := time.Now().Add(duration); m.steps == 0 || time.Now().Before(end); {
 		m.sleep()

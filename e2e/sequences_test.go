@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -30,11 +31,11 @@ func TestE2ERandomCommands(t *testing.T) {
 		}
 		return nil
 	})
-	seeds := 2
+	count := 2
 	if alsoSlow(50) {
-		seeds = sequences.Count(5)
+		count = sequences.Count(5)
 	}
-	for seed := range uint64(seeds) {
+	for _, seed := range seeds.Take(t, count) {
 		m := walk{cluster: c, rand: rand.New(rand.NewPCG(seed, 25)), boxes: map[string]map[string]bool{}, up: map[string]bool{}, networks: map[string]bool{"bridge": true}}
 		for range 12 {
 			m.step()

@@ -4,7 +4,6 @@ import (
 	"container/heap"
 	"crypto/ed25519"
 	"encoding/binary"
-	"flag"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 // sim runs speakers in virtual time, over a network that drops, delays and duplicates messages and can be
@@ -251,17 +251,13 @@ func storm(seed uint64) *sim {
 	return s
 }
 
-var seeds = flag.Uint64("seeds", 200, "how many seeds the simulation runs")
-
 func TestEveryNodeEndsWithTheOwnersTruth(t *testing.T) {
-	n := *seeds
+	n := 200
 	if testing.Short() {
 		n = 20
 	}
 	run := []uint64{1383} // failed once: two starts that replaced the same third one had the same version
-	for seed := range n {
-		run = append(run, seed)
-	}
+	run = append(run, seeds.Take(t, n)...)
 	for _, seed := range run {
 		if d := storm(seed).disagreement(); d != "" {
 			t.Errorf("seed %d: %s", seed, d)

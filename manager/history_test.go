@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -18,14 +17,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-)
-
-var (
-	historySeeds = flag.Uint64("seeds", 0, "how many seeds TestHistories runs; 0: a few")
-	firstHistory = flag.Uint64("first", 0, "the first of them")
 )
 
 // TestHistories changes the members of a cluster at random: nodes are promoted, demoted and removed, return, move and
@@ -36,16 +31,13 @@ var (
 //
 //	go test ./manager -run TestHistories -first 1234 -seeds 1
 func TestHistories(t *testing.T) {
-	seeds := *historySeeds
-	switch {
-	case seeds > 0:
-	case testing.Short():
-		seeds = 20
-	default:
-		seeds = 100
+	count := 100
+	if testing.Short() {
+		count = 20
 	}
+	run := seeds.Take(t, count)
 	answers := 0
-	for seed := *firstHistory; seed < *firstHistory+seeds; seed++ {
+	for _, seed := range run {
 		h := newHistory(t, seed)
 		if t.Failed() {
 			t.Fatalf("seed %d:\n%s", seed, strings.Join(h.trace, "\n"))
@@ -55,7 +47,7 @@ func TestHistories(t *testing.T) {
 			t.Fatalf("seed %d: no order of these requests explains their answers:\n%s\nall that happened:\n%s", seed, wrong, strings.Join(h.trace, "\n"))
 		}
 	}
-	if answers < 30*int(seeds) {
+	if answers < 30*len(run) {
 		t.Errorf("only %d requests were answered: the test tests nothing", answers)
 	}
 }

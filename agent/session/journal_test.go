@@ -16,6 +16,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/sealed"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -62,7 +63,7 @@ func saveNow(s *Session) {
 
 // After each message, a daemon may be killed. Saves are rare, and some managers lag behind.
 func TestNextDaemonStartsFromTheLastSet(t *testing.T) {
-	for seed := range uint64(10) {
+	for _, seed := range seeds.Take(t, 10) {
 		r, cfg := rand.New(rand.NewPCG(seed, 0)), journaled(t)
 		s := New(cfg)
 		for range 8 {

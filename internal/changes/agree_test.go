@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 )
 
@@ -31,7 +32,7 @@ func (f *follower) follow(w *world) (desired.NodeState, *records.Records) {
 
 // TestPartsGiveTheSameAsTheWhole checks the results that follow changes against those that are computed from nothing.
 func TestPartsGiveTheSameAsTheWhole(t *testing.T) {
-	for seed := range uint64(max(60, sequences.Count(1000))) {
+	for _, seed := range seeds.Take(t, max(60, sequences.Count(1000))) {
 		w := newWorld(seed, someNodes)
 		for i := range someTasks {
 			w.changeNetwork(i % someNetworks)

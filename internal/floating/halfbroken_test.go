@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 // within is the time in which a node that can serve the address must hold it.
@@ -35,11 +37,11 @@ func (w *world) keepsTheRule() *host {
 }
 
 func TestSchedulesOfHalfBrokenHosts(t *testing.T) {
-	count := max(*seeds, 60)
+	count := 60
 	if testing.Short() {
 		count = 12
 	}
-	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+	for _, seed := range seeds.Take(t, count) {
 		w := newWorld(t, seed, 2+int(seed%3))
 		w.run(5 * time.Second)
 		w.suppresses, w.noProbes, w.noBare, w.quiet = seed%4 == 1, seed%4 == 2, seed%4 == 3, seed%5 == 0

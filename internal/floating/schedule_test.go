@@ -1,30 +1,23 @@
 package floating
 
 import (
-	"flag"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-)
-
-var (
-	firstSeed = flag.Uint64("first", 1, "first seed of the random schedules")
-	seeds     = flag.Uint64("seeds", 0, "number of random schedules")
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 // On a LAN that is whole, two hosts never answer for more than 2 s, and one always does within 5 s. One node has had no
 // fault for a moment, so that there is a candidate.
 func TestSchedules(t *testing.T) {
-	count := uint64(300)
-	if *seeds > 0 {
-		count = *seeds
-	} else if testing.Short() {
+	count := 300
+	if testing.Short() {
 		count = 30
 	}
 	var none, two time.Duration
-	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+	for _, seed := range seeds.Take(t, count) {
 		w := newWorld(t, seed, 2+int(seed%5))
 		w.noManager = seed%3 == 0
 		if seed%4 == 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 // world is the view of one outbound-only node. The first three peers are relays.
@@ -61,7 +62,7 @@ func (w *world) run(d time.Duration) (changed, probed int) {
 }
 
 func TestTheBestWorkingPathIsChosen(t *testing.T) {
-	for seed := range uint64(200) {
+	for _, seed := range seeds.Take(t, 200) {
 		w, r := newWorld(6), rand.New(rand.NewPCG(seed, 1))
 		for range 30 {
 			link := [2]netip.Addr{w.in.Self.Addr, w.in.Peers[r.IntN(6)].Addr}

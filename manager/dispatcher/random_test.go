@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -20,11 +21,12 @@ import (
 // TestFeedsAgreeWithAssignments shows that after any commands, a feed's delta is exactly the difference between two
 // sets that were computed from nothing. Feeds share steps, skip rounds, and meet states that came from a snapshot.
 func TestFeedsAgreeWithAssignments(t *testing.T) {
-	seeds, seen := uint64(150), map[string]bool{}
+	seen := map[string]bool{}
+	count := 150
 	if testing.Short() {
-		seeds = 25
+		count = 25
 	}
-	for seed := range seeds {
+	for _, seed := range seeds.Take(t, count) {
 		h := history{world: newWorld(t, nodeNames...), rnd: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1000, 0)}
 		var steps Steps
 		feeds, sets := make([]Feed, len(nodeNames)), make([]swarmnet.AssignmentSet, len(nodeNames))

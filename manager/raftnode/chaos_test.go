@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 )
 
@@ -16,12 +17,13 @@ import (
 // At all times, all nodes must apply the same list, and a term must have only one leader. A read must see everything
 // that was acknowledged before it. In the end, every node must have every acknowledged entry exactly once.
 func TestChaos(t *testing.T) {
-	seeds := uint64(50)
+	count := 50
 	if testing.Short() {
-		seeds = 10
+		count = 10
 	}
 	acked := 0
-	for seed := range seeds {
+	run := seeds.Take(t, count)
+	for _, seed := range run {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newChaos(t, seed)
 			c.walk(800)
@@ -29,7 +31,7 @@ func TestChaos(t *testing.T) {
 			acked += len(c.acked)
 		})
 	}
-	if acked < 20*int(seeds) && !t.Failed() {
+	if acked < 20*len(run) && !t.Failed() {
 		t.Errorf("only %d proposals were acknowledged: the test tests nothing", acked)
 	}
 }

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"flag"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -9,11 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-)
 
-var (
-	seeds = flag.Uint64("seeds", 300, "how many seeds are run")
-	first = flag.Uint64("first", 0, "the first of them")
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 // failedOnce are seeds that found these bugs with the simulation's version of that time.
@@ -61,20 +57,16 @@ func TestVolumesAreSafe(t *testing.T) {
 type simulate func(seed uint64) (failures, trace []string)
 
 // inTwoParts runs the seeds in known and the first few, and then the others unless the test is short.
-func inTwoParts(t *testing.T, f simulate, few uint64, known []uint64) {
+func inTwoParts(t *testing.T, f simulate, few int, known []uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run keeps little memory for long
-	between := func(from, to uint64) (run []uint64) {
-		for seed := from; seed < to; seed++ {
-			run = append(run, *first+seed)
-		}
-		return run
-	}
 	if testing.Short() {
 		few /= 5
 	}
-	t.Run("first", func(t *testing.T) { all(t, f, slices.Concat(known, between(0, min(few, *seeds)))) })
+	run := seeds.Take(t, 300)
+	few = min(few, len(run))
+	t.Run("first", func(t *testing.T) { all(t, f, slices.Concat(known, run[:few])) })
 	if !testing.Short() {
-		t.Run("others", func(t *testing.T) { all(t, f, between(few, *seeds)) })
+		t.Run("others", func(t *testing.T) { all(t, f, run[few:]) })
 	}
 }
 

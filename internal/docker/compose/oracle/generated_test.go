@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -16,11 +15,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
-)
-
-var (
-	first = flag.Uint64("first", 0, "seed of the first generated project")
-	seeds = flag.Uint64("seeds", 500, "number of generated projects")
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 type generator struct{ *rand.Rand }
@@ -112,7 +107,10 @@ func (g generator) project() map[string]string {
 func TestGeneratedFilesMeanWhatComposeGoSays(t *testing.T) {
 	logrus.SetOutput(io.Discard)
 	dir, failures := t.TempDir(), 0
-	for seed := *first; seed < *first+*seeds && failures < 3; seed++ {
+	for _, seed := range seeds.Take(t, 500) {
+		if failures >= 3 {
+			break
+		}
 		files, shown := generator{rand.New(rand.NewPCG(seed, 0))}.project(), ""
 		for name, text := range files {
 			path := filepath.Join(dir, name)

@@ -1,0 +1,40 @@
+// Package seeds gives random tests their seeds. They begin at 0, so that the quick tests repeat themselves. The slow
+// targets set SWARMNET_SEED, so that each run explores others. Every test program that imports this package takes
+//
+//	-first 1234 -seeds 1
+package seeds
+
+import (
+	"cmp"
+	"flag"
+	"os"
+	"strconv"
+	"testing"
+)
+
+var (
+	first = flag.String("first", os.Getenv("SWARMNET_SEED"), "the first seed of each random test")
+	count = flag.Uint("seeds", 0, "the number of seeds of each random test; 0 leaves it to the test")
+)
+
+// First returns the seed of a test that takes one, and logs it.
+func First(t testing.TB) uint64 {
+	t.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(*first, "0"), 10, 63)
+	if err != nil {
+		t.Fatalf("seed %q: expected a number", *first)
+	}
+	t.Logf("SEED=%d", seed)
+	return seed
+}
+
+// Take returns consecutive seeds from First on: n of them, unless -seeds is given.
+func Take(t testing.TB, n int) []uint64 {
+	t.Helper()
+	from := First(t)
+	all := make([]uint64, cmp.Or(int(*count), n))
+	for i := range all {
+		all[i] = from + uint64(i)
+	}
+	return all
+}
