@@ -37,7 +37,7 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
-.PHONY: test-large test-oracles race-packages race-program release-program verify apidiff proto fmt clean
+.PHONY: test-large test-large-path test-oracles race-packages race-program release-program verify apidiff proto fmt clean
 .PHONY: test-namespaces test-simulation help test-extra test-fresh e2e-sample e2e-vm-datapath
 all: build
 
@@ -88,6 +88,10 @@ test-unit: ## the quick tests that need no namespaces
 KERNELTESTS = -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
 test-kernel: $(BIN)/nsexec ## the quick tests of kernel code
 	SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) $(KERNELTESTS) $(REPORT)
+
+test-large-path: $(BIN)/nsexec ## the kernel tests of the mesh, with the return path of large clusters
+	SWARMNET_PATH=large SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) -count=1 -exec $(BIN)/nsexec \
+	  -run '^TestKernel' ./ingress/kernel $(REPORT)
 
 E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
   SWARMNET_LEVEL4=$(filter $(LEVEL4),$^) SWARMNET_LEVEL5=$(filter $(LEVEL5),$^) \

@@ -1,6 +1,9 @@
-# `make e2e-vm-datapath`: the kernel tests of the data path.
+# `make e2e-vm-datapath`: the kernel tests of the data path, with the default settings and then with the fast path.
 . ./common.sh
+# The guest has no nft(8) for saved tables. The others only test our own computations, at length.
+skipped='^TestKernel(Saved|Bulk|StepsOver)|Wishes/nftables'
 for package in ingress overlay internal-floating; do
-	# The guest has no nft(8) for saved tables. The others only test our own computations, at length.
-	run "$package-kernel" '^TestKernel' '^TestKernel(Saved|Bulk|StepsOver)|Wishes/nftables'
+	run "$package-kernel" '^TestKernel' "$skipped"
 done
+export SWARMNET_PATH=fast
+run ingress-kernel '^TestKernel' "$skipped|FastPath|IdleConnectionsLast" # these have had it

@@ -5,5 +5,7 @@ export SWARMNET_REQUIRE_CONTAINERS=1
 modprobe -a wireguard overlay
 echo 'profile booted {}' | apparmor_parser -qrK # a host with AppArmor loads profiles when it boots
 case $(uname -r) in 5.*) lacks=FastPath ;; esac
-run ingress-kernel '^TestKernel(FastPath|IdleConnectionsLast|Conformance(IPv6$|LostTask|OneSourcePortToTwo))' "$lacks"
+conformance='Conformance(IPv6$|LostTask|OneSourcePortToTwo)'
+run ingress-kernel "^TestKernel(FastPath|IdleConnectionsLast|$conformance)" "$lacks"
+[ "$lacks" ] || SWARMNET_PATH=fast run ingress-kernel "^TestKernel$conformance"
 run e2e '^Test(E2E(FastPath|NamesAndVIP|BalancerIsTold)|ContainersLongUnderAppArmor)$' "$lacks"

@@ -78,10 +78,7 @@ func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 			}
 		})
 		cfg := Config{HostNS: node.host.Path, FabricNS: filepath.Join(dir, overlaykernel.FabricName)}
-		cfg.FastPath = eagerFastPath()
-		if cfg.FastPath.On() {
-			cfg.ReturnPath = ReturnByRoute
-		}
+		choosePath(t, &cfg)
 		if balancer != nil {
 			cfg.Balancer = balancer()
 		}
@@ -92,6 +89,23 @@ func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 		t.Cleanup(func() { node.mesh.Close() })
 	}
 	return c
+}
+
+// choosePath sets the data path that a daemon has by default, unless SWARMNET_PATH names another: "large" for that of a
+// large cluster, or "fast" for the fast path.
+func choosePath(t *testing.T, cfg *Config) {
+	t.Helper()
+	cfg.ReturnPath = ReturnByFaster
+	switch path := os.Getenv("SWARMNET_PATH"); path {
+	case "":
+	case "large":
+		cfg.ReturnPath = returnProbed
+	case "fast":
+		requireFastPath(t)
+		cfg.FastPath = eagerFastPath()
+	default:
+		t.Fatalf("SWARMNET_PATH=%s: expected large or fast", path)
+	}
 }
 
 func (c *cluster) network(name string, vni swarmnet.VNI, prefix string, ingress bool) {

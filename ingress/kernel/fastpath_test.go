@@ -23,7 +23,7 @@ import (
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
-// eagerFastPath is the fast path of all clusters here: if the kernel can, every hop offloads every connection.
+// eagerFastPath is the fast path of the tests: if the kernel can, every hop offloads every connection.
 var eagerFastPath = sync.OnceValue(func() FastPath {
 	if err := probeFastPath(); err != nil {
 		return FastPath{why: err.Error()}
@@ -61,17 +61,25 @@ type fastCluster struct {
 
 type fastConn struct{ client, server *net.TCPConn }
 
-func overFastPaths(t *testing.T, test func(*testing.T, fastCluster)) {
+func requireFastPath(t *testing.T) {
+	t.Helper()
 	if fast := eagerFastPath(); !fast.On() && os.Getenv(kerneltest.RequireEnv) != "all" {
 		t.Skipf("needs the fast path, which is %s", fast)
 	} else if !fast.On() {
 		t.Fatalf("the fast path is %s", fast)
 	}
+}
+
+func overFastPaths(t *testing.T, test func(*testing.T, fastCluster)) {
+	requireFastPath(t)
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) { test(t, newFastCluster(newCluster(t, 3))) })
 }
 
 func newFastCluster(of *cluster) fastCluster {
 	c := fastCluster{cluster: of, home: of.nodes[2]}
+	for _, n := range c.nodes {
+		n.mesh.cfg.FastPath = eagerFastPath()
+	}
 	c.bothFamilies()
 	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
 	c.task("web", "t1", 2, "app", "10.0.1.11").Do(func() (err error) {
