@@ -10,4 +10,5 @@ cp /bin/false /usr/bin/wireguard-go # the server and the client must use the ker
 SWARMNET_REQUIRE_CONTAINERS=1 run e2e '^TestContainersLongVPNAtHome$'
 export SWARMNET_BALANCER=ipvs
 run e2e '^TestE2E(NamesAndVIP|PolicyOnEveryWay|FlowsOnEveryWay|ExternalService|IPVSRepaired|IPVSBesideOtherBalancers)$'
+run e2e '^TestE2E(NetworkGrows|StartFirstAnswersThroughout|PortThatAnotherHolds|RemovedServiceIsGone)$'
 run agent '^TestKernelHealing$'
