@@ -9,13 +9,22 @@ export CGO_ENABLED := 0
 # Nothing here reads debugging data, and writing it takes a part of each compilation.
 COMPILE   := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
 export GOFLAGS := $(filter-out $(COMPILE) -buildvcs=%,$(shell $(GO) env GOFLAGS)) $(COMPILE)
+# RUN=REGEXP narrows a target to some of its tests. A continued run of slow steps leaves out those that have passed.
+ifeq ($(origin RUN),command line)
+export SWARMNET_RUN := $(value RUN)
+endif
+PASSED     = $(if $(SWARMNET_PASSED),$(SWARMNET_PASSED)/$@)
+PICK       = $(if $(value SWARMNET_RUN)$(PASSED),$(CURDIR)/.ci/pick $(or $(PASSED),/dev/null))
+under      = -exec '$(strip $(PICK) $(1))'
 # The compiler and the linker are faster if they collect garbage less often.
-TEST      := $(GO) test -vet=off -ldflags=-s -toolexec 'env GOGC=400'
+TESTFLAGS  = -vet=off -ldflags=-s -toolexec 'env GOGC=400' $(if $(PICK),-count=1 $(call under,))
+TEST       = $(GO) test $(TESTFLAGS)
 # The race detector needs a C compiler; a machine with nothing but Go runs the same tests without it.
 RACE      := $(shell command -v gcc >/dev/null 2>&1 && echo -race)
-RACETEST  := CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(TEST) $(RACE)
+RACETEST   = CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(TEST) $(RACE)
 # REPORT ends a command of tests. With STRICT=1, a skip fails unless internal/testing/report/skips.go lists it.
-CHECK      = $(GO) run ./internal/testing/report $(if $(STRICT),-strict) $(if $(LIST),-extra $(LIST))
+CHECK      = $(GO) run ./internal/testing/report $(if $(STRICT),-strict) $(if $(PASSED),-passed $(PASSED)) \
+  $(if $(LIST),-extra $(LIST) $(if $(PICK),-partial))
 REPORT     = -json | $(CHECK)
 BIN       := $(CURDIR)/bin
 TOOLS     := $(CURDIR)/.cache/tools
@@ -31,6 +40,12 @@ LEVEL4    := $(call program,3bb1ba2)
 LEVEL5    := $(call program,efc8b0ad)
 RELEASE   := $(call program,$(LATEST))
 RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5)
+# make check and make test-changed look at the changes since BASE.
+export BASE := $(or $(BASE),$(shell git rev-parse -q --verify '@{upstream}' 2>/dev/null),$(LATEST))
+# The slow targets take new seeds at each call, and SEED=N repeats them. The sample's seeds depend on the commit.
+NEWSEED   := $(shell echo $$((RANDOM << 15 | RANDOM)))
+FIRSTSEED  = $(or $(SEED),$(SWARMNET_SEED),$(NEWSEED))
+EXPLORE    = export SWARMNET_SEED=$(FIRSTSEED); echo "to repeat these seeds: make $@ SEED=$(FIRSTSEED)";
 # Packages with tests of the kernel's side, and those that need no kernel (whole clusters have their own target).
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e /planted)
@@ -38,11 +53,15 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: test-large test-large-path test-oracles race-packages race-program release-program verify apidiff proto fmt clean
-.PHONY: test-namespaces test-simulation help test-extra test-fresh e2e-sample e2e-vm-datapath
+.PHONY: check test-changed e2e-touched test-namespaces test-simulation help test-extra test-fresh e2e-sample e2e-vm-datapath
 all: build
 
+EVERYDAY := demo test check test-changed test-full
+TARGETS   = sed -nE 's/^([a-z0-9-]+)[^\#]*:.* \#\# (.*)/\1\t\2/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "%-18s %s\n", $$1, $$2 }'
 help: ## list the targets
-	@sed -nE 's/^([a-z0-9-]+)[^#]*:.* ## (.*)/\1\t\2/p' $(MAKEFILE_LIST) | sort | awk -F'\t' '{ printf "%-18s %s\n", $$1, $$2 }'
+	@for target in $(EVERYDAY); do $(TARGETS) | grep "^$$target "; done
+	@printf '\nRUN=REGEXP narrows a target below to some of its tests. SEED=N repeats the seeds of a slow one.\n\n'
+	@$(TARGETS) | grep -v $(EVERYDAY:%=-e '^% ') | sort
 
 include deploy/release.mk
 
@@ -73,7 +92,7 @@ test-namespaces:
 
 test-extra: build $(CNI)/stamp $(BIN)/nsexec ## the quick tests that make test skipped for a missing program
 	@test -s $(EXTRA) || { echo "run make test first: it lists the tests that need more programs"; exit 1; }
-	SWARMNET_REQUIRE_KERNEL=1 $(E2E) $(SHORT) -exec $(BIN)/nsexec -run "^($$(cut -d' ' -f2 $(EXTRA) | paste -sd'|'))\$$" \
+	SWARMNET_REQUIRE_KERNEL=1 $(E2E) $(SHORT) $(call under,$(BIN)/nsexec) -run "^($$(cut -d' ' -f2 $(EXTRA) | paste -sd'|'))\$$" \
 	  $$(cut -d' ' -f1 $(EXTRA) | sort -u) $(REPORT)
 
 test-fresh: ## make demo and make test in a minimal Debian
@@ -85,12 +104,12 @@ test-unit: ## the quick tests that need no namespaces
 	@$(TEST) $(SHORT) -parallel 8 -skip '^TestKernel' $(UNIT) $(REPORT)
 
 # Each test binary gets a network, mount (and for an ordinary user: user) namespace of its own.
-KERNELTESTS = -count=1 -exec $(BIN)/nsexec -run '^TestKernel' $(KERNEL)
+KERNELTESTS = -count=1 $(call under,$(BIN)/nsexec) -run '^TestKernel' $(KERNEL)
 test-kernel: $(BIN)/nsexec ## the quick tests of kernel code
 	SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) $(KERNELTESTS) $(REPORT)
 
 test-large-path: $(BIN)/nsexec ## the kernel tests of the mesh, with the return path of large clusters
-	SWARMNET_PATH=large SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) -count=1 -exec $(BIN)/nsexec \
+	SWARMNET_PATH=large SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) -count=1 $(call under,$(BIN)/nsexec) \
 	  -run '^TestKernel' ./ingress/kernel $(REPORT)
 
 E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
@@ -100,8 +119,14 @@ e2e: build $(CNI)/stamp ## the quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
 	$(E2E) $(SHORT) ./lab ./e2e/... $(REPORT)
 
-# The slow rest, for which .ci/run has no time.
-test-full test-long: ## all slow tests; continues an unfinished run, unless RESTART=1
+check: ## for a change: verify, test, and the tests in files of e2e that have changed since BASE
+	.ci/run check
+
+# The slow rest, for which .ci/run has no time. Both targets continue an unfinished run, unless RESTART=1.
+test-changed: ## for an issue: the slow tests that the changes since BASE can break; DRY=1 only lists them
+	$(if $(RESTART),$(if $(DRY),,rm -rf .cache/test-changed))
+	@.ci/run changed
+test-full test-long: ## for a release: all slow tests
 	$(if $(RESTART),rm -rf .cache/test-full)
 	.ci/run full
 
@@ -109,9 +134,9 @@ test-full test-long: ## all slow tests; continues an unfinished run, unless REST
 SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
 test-simulation: ## the first eighty seeds of the simulation, and its cluster of twenty nodes
 	$(TEST) -run "CutAndHeal|Safe|LargeCluster" -skip /others ./internal/testing/simulation $(REPORT)
-test-seeds: ## all seeds of the simulations
-	$(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
-	$(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 $(REPORT)
+test-seeds: ## the simulations and random sequences, with new seeds
+	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 -json && \
+	  $(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/{changes,outbound} ./manager/raftnode -json; } | $(CHECK)
 
 # A thousand simulated nodes need an hour and 20 GiB of memory. NODES=250 needs 3 GiB.
 NODES ?= 1000
@@ -121,7 +146,7 @@ test-large: ## simulate a thousand nodes
 
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
 test-oracles: ## compare the Compose reader with Docker's
-	cd internal/docker/compose/oracle && $(TEST) -mod=mod .
+	$(EXPLORE) $(GO) test -C internal/docker/compose/oracle $(TESTFLAGS) -mod=mod . $(REPORT)
 
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./gossip/member ./manager/dispatcher
@@ -135,44 +160,48 @@ ARITHMETIC := ExternalRoots|AllNodesAvoidADeadDataPathInTime
 race-packages:
 	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(CONCURRENT) >/dev/null
 test-race: ## quick unit tests with the race detector
-	$(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(REPORT)
-	$(RACETEST) $(MANY) -short -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) $(REPORT)
+	{ $(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) -json && \
+	  $(RACETEST) $(MANY) -short -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) -json; } | $(CHECK)
 test-race-full: $(BIN)/nsexec ## all unit and kernel tests with the race detector
-	$(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(REPORT)
-	$(RACETEST) $(MANY) -timeout 1h -skip '^TestKernel' $(RACED) $(REPORT)
-	SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) $(REPORT)
+	$(EXPLORE) { $(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) -json && \
+	  $(RACETEST) $(MANY) -timeout 1h -skip '^TestKernel' $(RACED) -json && \
+	  SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) -json; } | $(CHECK)
 
 # Labs whose daemons and commands have the race detector. It writes each race to a file, which fails the target.
-RACY := PublishedPort NamesAndVIP NodeDies StartFirstAnswersThroughout FailingUpdates ManagerKilledAmidWrites \
-  EncryptedNetwork PolicyOnEveryWay RolesAndAuditLog Lifecycle ServiceLogsOfAllTasks Metrics
-oneOf = '^($(subst $() ,|,$(strip $(1))))$$'
 race-program:
 	CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o .cache/race/swarmnet ./cmd/swarmnet
 e2e-race: race-program ## clusters with the race detector
-	races=$$(mktemp -d); chmod 1777 $$races; trap 'rm -rf $$races' EXIT; status=0; \
+	races=$$(mktemp -d); chmod 1777 $$races; trap 'rm -rf $$races' EXIT; status=0; tests=$$($(TIERS) raced); \
 	GORACE="log_path=$$races/race atexit_sleep_ms=0" SWARMNET_BIN=$(CURDIR)/.cache/race/swarmnet \
-	  $(TEST) -count=1 -parallel 3 -run $(call oneOf,$(RACY:%=TestE2E%)) ./e2e $(REPORT) || status=1; \
+	  $(TEST) -count=1 -parallel 3 -run "$$tests" ./e2e $(REPORT) || status=1; \
 	if grep -rh '' $$races; then exit 1; fi; exit $$status
 
 # Tests of whole clusters name their tier: see e2e/tiers_test.go.
 NODEJS := $(if $(shell command -v npm),$(NODE)/stamp)
-tier = tests=$$($(GO) run ./internal/testing/tiers $(1)); NODE_PATH=$(NODE)/node_modules $(E2E) -run "$$tests" ./e2e $(REPORT)
+TIERS  := $(GO) run ./internal/testing/tiers
+# tier takes the arguments of TIERS, and flags of go test.
+tier       = tests=$$($(TIERS) $(1)); $(CHOSEN) $(2) $(REPORT)
+CHOSEN     = PATH=$$PATH:$(TRAEFIK)/bin NODE_PATH=$(NODE)/node_modules $(E2E) -run "$$tests" ./e2e
+containers = export SWARMNET_REQUIRE_CONTAINERS=1; $(call tier,$(1),-parallel 3)
 e2e-long: build $(CNI)/stamp $(LEVEL3) $(RELEASE) $(NODEJS) ## the long tests of clusters
 	$(call tier,long)
-e2e-slow e2e-sample: build $(CNI)/stamp $(RELEASES) $(NODEJS)
+e2e-slow e2e-sample e2e-touched: build $(CNI)/stamp $(RELEASES) $(NODEJS)
 e2e-slow: ## the slow tests of clusters
 	.ci/install $(ENGINES)
-	$(call tier,slow)
+	$(EXPLORE) $(call tier,slow)
+e2e-sample: NEWSEED = $(shell echo $$((0x$$(git rev-parse HEAD | cut -c1-7))))
 e2e-sample: ## some slow tests, chosen by the commit's hash or by SEED
 	.ci/install $(ENGINES)
-	$(call tier,-seed $(or $(SEED),$(shell git rev-parse HEAD)) sample)
+	$(EXPLORE) $(call tier,-seed $(FIRSTSEED) sample)
+e2e-touched: ## a few minutes of the tests in files of e2e that have changed since BASE
+	@tests=$$(.ci/changed | $(TIERS) touched); [[ ! $$tests ]] || $(CHOSEN) $(REPORT)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd curl docker-registry openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp traefik ## real containers, engines and registries
 	.ci/install $(ENGINES) postgresql redis-server redis-tools
-	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' -skip $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
+	$(call containers,long-containers)
 
 # Traefik comes from conda-forge. Without micromamba, its test is skipped.
 TRAEFIK := $(CURDIR)/.cache/traefik
@@ -189,11 +218,10 @@ docker-clients:
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-cli=29 docker-compose=2
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
-DATABASES = $(call oneOf,$(addprefix TestContainers,PostgresAtRandom Etcd RedisCluster))
 e2e-databases: build $(LEVEL3) $(LEVEL4) $(RELEASE) traefik docker-clients .cache/later-engines ## real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools
-	PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run $(DATABASES)'|^TestContainersLong' ./e2e $(REPORT)
+	$(EXPLORE) $(call containers,slow-containers)
 
 # Docker 28 and Podman 5 of Debian 14. Tests lay its usr over the /usr of a lab's node.
 .cache/later-engines:
@@ -202,10 +230,9 @@ e2e-databases: build $(LEVEL3) $(LEVEL4) $(RELEASE) traefik docker-clients .cach
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
 CONTAINERD := $(CURDIR)/.cache/containerd
-e2e-containerd2: build $(LEVEL3) $(LEVEL4) $(RELEASE) docker-clients $(CONTAINERD)/stamp ## containers on containerd 2
+e2e-containerd2: build $(LEVEL4) $(CONTAINERD)/stamp ## containers on containerd 2
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
-	PATH=$(CONTAINERD):$$PATH SWARMNET_REQUIRE_CONTAINERS=1 $(E2E) -parallel 3 -run '^TestContainers' \
-	  -skip $(DATABASES)'|OfDocker[A-Z]|AreMembers|BehindTraefik|FromSwarm|^TestContainersLong(An|By|OfServices|OfPublic|AreFound|VPN)' ./e2e $(REPORT)
+	PATH=$(CONTAINERD):$$PATH; $(call containers,containerd2)
 $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	cd tools/containerd && $(GO) build -tags no_btrfs,no_cri,no_devmapper,no_zfs -ldflags '-s -w' -o $(CONTAINERD)/ tool
 	touch $@
@@ -225,10 +252,10 @@ release-program: $(RELEASES)
 e2e-upgrade: build $(RELEASES) ## upgrades from each release
 	$(E2E) -v -run '^TestE2EUpgrade' ./e2e
 
-# Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-slow` has minutes of it, and a fixed walk of members. A failure prints its seed and steps.
+# Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-slow` has minutes of it. A failure prints its seed and steps.
 DURATION ?= 10m
 soak: build ## chaos under load, for DURATION
-	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) SWARMNET_SEED=$(SEED) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
+	$(EXPLORE) SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
 
 # Tests on Debian's kernels in virtual machines. Their clocks count instructions, so a busy host fails no test.
 .PHONY: e2e-kernels e2e-kernel-bullseye e2e-kernel-forky bench-swarm bench-homes
@@ -237,7 +264,8 @@ DISK := .cache/vm/debian.img
 BOOT  = $(GO) run ./e2e/vm -icount -timeout 2h -files $(VM) $(if $(filter $(DISK),$^),-disk $(DISK)) $(VMFLAGS)
 # guest takes the packages whose tests it needs, and the flags and script of the machine.
 define guest
-rm -rf $(VM) && mkdir -p $(VM) && cp $(BIN)/swarmnet e2e/vm/common.sh $(VM)/ && tar -cf $(VM)/examples.tar examples
+rm -rf $(VM) && mkdir -p $(VM) && cp $(BIN)/swarmnet e2e/vm/common.sh .ci/pick $(VM)/ && tar -cf $(VM)/examples.tar examples
+echo "$$SWARMNET_RUN" >$(VM)/wanted; [[ ! -e "$(PASSED)" ]] || cp "$(PASSED)" $(VM)/passed
 for p in $(1); do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
 $(BOOT) $(2) | $(CHECK)
 endef
@@ -265,7 +293,7 @@ $(DISK): e2e/vm/disk.sh
 
 # The tests of the tests: plants bugs one at a time, outside the tree; each must be caught. NAME=wal tries those that begin so.
 planted: ## check that the tests catch planted bugs
-	$(GO) run ./internal/testing/planted $(NAME)
+	$(GO) run ./internal/testing/planted -run "$$SWARMNET_RUN" -changed "$$SWARMNET_CHANGED" -passed "$(PASSED)" $(NAME)
 
 # No failed request, in full: 50,000 requests over kept connections and 50,000 over new ones by 50 clients each, as fast as they are answered, during
 # each thing that happens. RATE=n asks for no more than n a second.
@@ -273,13 +301,13 @@ RATE ?= 0
 flood: build ## no failed request under full load
 	SWARMNET_REQUESTS=50000 SWARMNET_RATE=$(RATE) SWARMNET_AWAY=60 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run NoFailedRequest ./e2e
 
-# Cut and heal, in full: twenty random schedules on the lab, each with a node cut off for 30 s. SWARMNET_SEED=n begins with another one.
+# Cut and heal, in full: twenty random schedules on the lab, each with a node cut off for 30 s.
 schedules: build ## random network partitions
-	SWARMNET_SCHEDULES=20 SWARMNET_CUT=30 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run CutAndHeal ./e2e
+	$(EXPLORE) SWARMNET_SCHEDULES=20 SWARMNET_CUT=30 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run CutAndHeal ./e2e
 
-# Encrypted networks fail closed, in full: a capture on the lab's switch during 200 random schedules. SEED=n gives others.
+# Encrypted networks fail closed, in full: a capture on the lab's switch during 200 random schedules.
 captures: build $(OLD) ## encrypted networks under random faults
-	SWARMNET_SCHEDULES=200 SWARMNET_SEED=$(SEED) $(E2E) -timeout 3h -v -run EncryptionFailsClosed ./e2e
+	$(EXPLORE) SWARMNET_SCHEDULES=200 $(E2E) -timeout 3h -v -run EncryptionFailsClosed ./e2e
 
 # Each fuzz target for FUZZTIME; other targets run only their seeds. NAME=Parse takes those that begin with FuzzParse.
 FUZZTIME ?= 20s

@@ -2,10 +2,14 @@
 # The steps of .ci/run and their record. Each line of the file $record is RESULT COMMIT SECONDS COMMAND.
 
 # begin FILE continues the run that FILE records. If that run was complete and green, a new one begins.
+# A run keeps its seed in FILE.seed, because a failed test must not pass by getting another one.
 begin() {
   record=$1
   mkdir -p "$(dirname "$record")"
-  [[ ! -e $record.complete ]] || rm -f "$record" "$record.complete"
+  [[ ! -e $record.complete ]] || rm -rf "$record" "$record".*
+  [[ -s $record.seed ]] || echo "${SEED:-$((RANDOM << 15 | RANDOM))}" >"$record.seed"
+  seed=$(<"$record.seed")
+  [[ ${SEED:-$seed} == "$seed" ]] || { echo "the unfinished run has SEED=$seed: RESTART=1 begins another"; exit 2; }
   touch "$record"
   : >"$record.steps"
 }

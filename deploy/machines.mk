@@ -13,7 +13,7 @@ vagrant-box: $(BOX)
 ifeq ($(SWARMNET_KIND_IMAGE),)
 e2e-kind: $(KIND)/node.tar
 e2e-kind: KINDENV := SWARMNET_KIND_IMAGE=swarmnet-node:e2e
-e2e-kind: KINDEXEC := -exec '$(CURDIR)/e2e/hosts/kind/dockerd.sh $(CURDIR)/$(KIND)'
+e2e-kind: KINDEXEC = $(call under,$(CURDIR)/e2e/hosts/kind/dockerd.sh $(CURDIR)/$(KIND))
 endif
 e2e-kind: build hosts-packages $(KIND)/bin/kind ## e2e-hosts on Kind
 	$(if $(KINDEXEC),.ci/install docker.io iproute2)
@@ -26,7 +26,7 @@ ifeq ($(SWARMNET_BOX),)
 e2e-vagrant: $(BOX)
 e2e-vagrant: BOXENV = SWARMNET_BOX=$(CURDIR)/$(BOX) \
   SWARMNET_SLOW=$(or $(SWARMNET_SLOW),$(shell test -e /dev/kvm && grep -qwE 'vmx|svm' /proc/cpuinfo || echo 10))
-e2e-vagrant: BOXEXEC := -exec $(CURDIR)/e2e/hosts/vagrant/libvirt.sh
+e2e-vagrant: BOXEXEC = $(call under,$(CURDIR)/e2e/hosts/vagrant/libvirt.sh)
 endif
 LIBVIRT := vagrant vagrant-libvirt libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iproute2 iptables
 LIBVIRT += libfaketime openssh-client qemu-system-x86 qemu-utils

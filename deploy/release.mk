@@ -30,7 +30,7 @@ $(PACKER): $(wildcard tools/release/*)
 # Two releases are equal, `go install` works, and the files for Vagrant and Kind are valid. test-deploy-files only has the last.
 test-deploy-files: DEPLOYFLAGS := -short
 test-deploy test-deploy-files: ## reproducible releases, go install, and the files in deploy/
-	$(GO) test -C tools/release -vet=off -ldflags=-w -count=1 -timeout 30m $(DEPLOYFLAGS) . $(REPORT)
+	$(GO) test -C tools/release $(TESTFLAGS) -count=1 -timeout 30m $(DEPLOYFLAGS) . $(REPORT)
 
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts

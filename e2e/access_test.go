@@ -13,6 +13,7 @@ import (
 
 // TestE2ERolesAndAuditLog follows an operator and a reader, who call a follower, from their certificates to their end.
 func TestE2ERolesAndAuditLog(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	curl, dir := interpreter(t, "curl", "--version"), t.TempDir()
 	flags := []string{"--audit-log", "/run/audit.log", "--web-addr", ":9748"}
@@ -129,7 +130,6 @@ func TestE2ESocketGroup(t *testing.T) {
 }
 
 func TestE2EAdminCertOfTheFirstVersion(t *testing.T) {
-	t.Parallel()
 	slow(t, 60)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {

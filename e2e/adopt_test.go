@@ -113,6 +113,7 @@ const podmanNetwork = `{"cniVersion": "1.0.0", "name": "app", "plugins": [{"type
 	"capabilities": {"portMappings": true, "aliases": true, "ips": true, "mac": true}}]}`
 
 func TestContainersOfPodmanAreMembers(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "podman")
 	t.Parallel()
 	c := upForEngines(t)

@@ -19,6 +19,8 @@ func (d dockerNode) loadWithVolume() {
 }
 
 func TestContainersKeepTheirData(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t, "docker", "docker-compose")
 	t.Parallel()
 	d := dockerNode{page{hosts(t, 1)}}
@@ -62,6 +64,7 @@ func (d dockerNode) composeUp(value string) {
 }
 
 func TestContainersLongUpgradeNamesVolumes(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "docker", "docker-compose")
 	release := releasedProgram(t, "SWARMNET_LEVEL4")
 	t.Parallel()

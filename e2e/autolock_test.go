@@ -60,7 +60,6 @@ func (c cluster) diskIsSealed(node string) {
 }
 
 func TestE2EAutolock(t *testing.T) {
-	t.Parallel()
 	slow(t, 60)
 	config := lab.Config{Binary: binary, Managers: 3, Workers: 1, InitArgs: []string{"--node-down-after", "5m"}}
 	c := cluster{labtest.Up(t, config), t}

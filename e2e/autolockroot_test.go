@@ -5,7 +5,6 @@ import "testing"
 // TestE2EUnlockWithoutQuorumAfterBothRotations gives the current key to a manager that has missed a new key and a new
 // root. It cannot renew its certificate first, because the quorum needs it.
 func TestE2EUnlockWithoutQuorumAfterBothRotations(t *testing.T) {
-	t.Parallel()
 	slow(t, 60)
 	c := up(t)
 	c.must("n1", "cluster", "update", "--autolock")

@@ -44,7 +44,6 @@ func (c cluster) tasksOfClients(clients int, nodes ...string) map[string]string 
 func TestE2EAffinityOfAThousandClients(t *testing.T) {
 	slow(t, 60)
 	needs.Programs(t, "ip")
-	t.Parallel()
 	s, nodes := stacks{cluster: managerWithWorkers(t, 2)}.with(t), []string{"n1", "n2", "n3"}
 	s.manyClients(nodes...)
 	s.run(0, "swarmnet service create --name web --replicas 5 -p 8080:80 --affinity client-ip -- swarmnet whoami")

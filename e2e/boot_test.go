@@ -10,6 +10,7 @@ import (
 
 // n2 loses the power, and n3 shuts down while the manager still answers.
 func TestContainersBootWithoutManagers(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
 	c := witnesses(t)
@@ -57,6 +58,7 @@ func TestContainersBootWithoutManagers(t *testing.T) {
 
 // A node that boots into a partition cannot know of a release. Its copy must not become the current one again.
 func TestContainersLongBootAfterARelease(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
 	c := witnesses(t)
@@ -79,7 +81,6 @@ func TestContainersLongBootAfterARelease(t *testing.T) {
 // n1 is a manager without a quorum. The worker n4 reaches the resumed task through its own published port.
 func TestE2EBootWithoutQuorum(t *testing.T) {
 	slow(t, 25)
-	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	c.sh("n1", "swarmnet service create --name web --mode global --constraint node.hostname==n1 -p 8080:80 "+
 		"-- swarmnet whoami")

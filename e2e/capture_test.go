@@ -115,7 +115,6 @@ func (c cluster) daemonsMemory() (sizes []int) {
 }
 
 func TestE2ECaptureWhoseReaderStallsOrDies(t *testing.T) {
-	t.Parallel()
 	slow(t, 60)
 	curl := interpreter(t, "curl", "--version")
 	c := managerWithWorkers(t, 1)

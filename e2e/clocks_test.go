@@ -15,8 +15,8 @@ import (
 // TestE2EMembersWithClocksApart takes the steps of TestE2EMembers on hosts whose clocks differ by up to an hour.
 // Certificates have their default life. In further steps, all hosts have no power until about their end, or for years.
 func TestE2EMembersWithClocksApart(t *testing.T) {
-	slow(t, 400)
-	clocks := buildWithClocks(t) // alone, because it loads the machine
+	slowAlone(t, 400, "it compiles a program first")
+	clocks := buildWithClocks(t)
 	t.Parallel()
 	walkMembers(t, clocks)
 }

@@ -84,6 +84,7 @@ const etcdStart = `exec etcd --name $(hostname) --data-dir /data/etcd \
 `
 
 func TestContainersEtcd(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "/usr/bin/etcd", "etcdctl", "flock", "ldd")
 	t.Parallel()
 	m := newClustered(t, "etcd", etcdStart, "/usr/bin/etcd", "--health-tcp 2379 --update-delay 2s")
@@ -128,6 +129,7 @@ const redisStart = `exec redis-server --dir /data --appendonly yes --appendfsync
 
 // TestContainersRedisCluster replaces all members at once. They only know each other by address.
 func TestContainersRedisCluster(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "/usr/bin/redis-server", "redis-cli", "flock", "ldd")
 	t.Parallel()
 	m := newClustered(t, "redis", redisStart, "/usr/bin/redis-server",

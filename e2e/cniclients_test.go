@@ -8,6 +8,7 @@ import (
 )
 
 func TestContainersOfCNIToolAreMembers(t *testing.T) {
+	longContainers(t)
 	program := filepath.Join(os.Getenv("SWARMNET_CNI"), "cnitool")
 	needContainers(t, "ip", program)
 	t.Parallel()
@@ -28,6 +29,7 @@ func TestContainersOfCNIToolAreMembers(t *testing.T) {
 }
 
 func TestContainersOfNerdctlAreMembers(t *testing.T) {
+	longContainers(t)
 	program := os.Getenv("SWARMNET_NERDCTL")
 	if program == "" {
 		t.Skip("SWARMNET_NERDCTL is not set: make e2e-nerdctl builds the program")

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/lab"
@@ -14,15 +13,12 @@ import (
 // whoamiImage has busybox and runs `swarmnet whoami`. Its registry is loopback, so no pull of it leaves a node.
 const whoamiImage = "localhost/whoami:1"
 
-// needContainers begins each test named TestContainers…. It skips the test if this machine lacks root, containerd or
-// one of the programs. Under `make e2e-containers` as root, the test fails instead.
+// needContainers skips the test if this machine lacks root, containerd or one of the programs. Under
+// `make e2e-containers` as root, the test fails instead.
 func needContainers(t *testing.T, programs ...string) {
 	t.Helper()
 	if testing.Short() {
-		if !strings.HasPrefix(t.Name(), "TestContainers") {
-			t.Fatal("no target runs this test with containers: name it TestContainers…")
-		}
-		t.Skip("long: make e2e-containers runs it")
+		t.Fatal("a test with containers is not quick: call longContainers or slowContainers first")
 	}
 	err := lab.CanRunContainerd()
 	for _, program := range append(programs, "busybox") {

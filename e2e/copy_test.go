@@ -6,6 +6,8 @@ import (
 )
 
 func TestContainersCopyPauseAndSave(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t, "docker")
 	t.Parallel()
 	d := dockerNode{page{hosts(t, 1)}}

@@ -28,6 +28,7 @@ const criNetwork = `{"cniVersion": "1.0.0", "name": "app", "plugins": [{"type": 
 
 // TestContainersOfCRIAreMembers starts and removes a pod with the calls of a kubelet.
 func TestContainersOfCRIAreMembers(t *testing.T) {
+	longContainers(t)
 	const loopback = "/usr/lib/cni/loopback"
 	needContainers(t, "containerd", loopback)
 	t.Parallel()

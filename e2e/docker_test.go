@@ -51,7 +51,10 @@ services:
 networks: {app: {external: true}}
 `
 
-func TestContainersOfDockerAreMembers(t *testing.T) { upWithDocker(t, "n2").dockersAreMembers() }
+func TestContainersOfDockerAreMembers(t *testing.T) {
+	longContainers(t)
+	upWithDocker(t, "n2").dockersAreMembers()
+}
 
 func (c engineLab) dockersAreMembers() {
 	t := c.t
@@ -111,6 +114,7 @@ func (c engineLab) dockersAreMembers() {
 }
 
 func TestContainersLongOfDockerOutliveRestarts(t *testing.T) {
+	slowContainers(t)
 	c := upWithDocker(t, "n1", "n2")
 	member := dockerRun("--name member --restart always --network app -l swarmnet.service=web")
 	c.do("n1", member)
@@ -155,6 +159,7 @@ func TestContainersLongOfDockerOutliveRestarts(t *testing.T) {
 }
 
 func TestContainersOfDockerAfterAReset(t *testing.T) {
+	longContainers(t)
 	c := upWithDocker(t, "n2")
 	c.do("n2", "docker network create theirs;"+dockerRun("--name one --network app -p 8085:80"))
 	c.until("n2", "swarmnet doctor || true", "can join attachable networks")
@@ -180,6 +185,7 @@ func TestE2EDockersSocketAsALinkToOurs(t *testing.T) {
 
 // The engine tells a container's labels only after its start.
 func TestContainersOfDockerHaveTheirPolicyFromTheStart(t *testing.T) {
+	longContainers(t)
 	c := upWithDocker(t, "n2")
 	c.do("n1", `swarmnet service update --allow-from 192.0.2.0/24 web
 		swarmnet run -d --name guest --network app -- swarmnet probe load --rate 200 --duration 1h --timeout 20ms \

@@ -26,6 +26,7 @@ func (d dockerNode) tells(script string, pieces ...string) string {
 }
 
 func TestContainersByTheDockerCLI(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker", "curl")
 	t.Parallel()
 	d := dockerNode{page{hosts(t, 1)}}
@@ -139,6 +140,7 @@ func (d dockerNode) imagesAndVolumes() {
 }
 
 func TestContainersOfARegistryByTheDockerCLI(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker", "docker-registry", "openssl")
 	t.Parallel()
 	d := dockerNode{page{hosts(t, 1, "--insecure-registry", plainRegistry)}}
@@ -201,6 +203,7 @@ assert c.images.list() == []
 `
 
 func TestContainersLongByDockerPy(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "/usr/bin/python3")
 	t.Parallel()
 	c := hosts(t, 1)

@@ -110,6 +110,7 @@ func shapeDifferences(at string, theirs, ours any) (out []string) {
 }
 
 func TestContainersLongAnswerLikeDocker(t *testing.T) {
+	slowContainers(t)
 	const image = `"Image":"` + whoamiImage + `"`
 	const create = `POST /containers/create?name=one {` + image + `,"Labels":{"a":"b"},"ExposedPorts":{"80/tcp":{}},
 		"Cmd":["sh","-c","trap 'exit 3' TERM; echo up; sleep 1d & wait"],

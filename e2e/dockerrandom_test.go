@@ -272,6 +272,7 @@ func (w *twins) sameEvents() (err error) {
 }
 
 func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
+	slowContainers(t)
 	c := upWithPeers(t)
 	c.initBothClusters()
 	s := stacks{c.cluster, t.TempDir()}

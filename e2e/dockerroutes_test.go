@@ -84,6 +84,7 @@ func (e engineSocket) version(path string) string {
 
 // TestContainersOnEveryRouteOfDocker sends each request of Docker's description of its API to both sockets.
 func TestContainersOnEveryRouteOfDocker(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "go")
 	t.Parallel()
 	s := stacks{managerWithWorkers(t, 0), t.TempDir()}

@@ -36,6 +36,7 @@ configs: {site: {content: inline}}
 `
 
 func TestContainersLongDeployOverSSH(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "dockerd", "ssh", "/usr/sbin/sshd")
 	clients, _ := filepath.Abs("../.cache/docker-clients/bin")
 	if _, err := os.Stat(clients); err != nil {

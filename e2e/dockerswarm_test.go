@@ -64,6 +64,7 @@ func (c cluster) withTalker() {
 
 // TestContainersOfDockersSwarmCommands makes a cluster with the docker CLI, and types each of its commands for Swarm.
 func TestContainersOfDockersSwarmCommands(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	u := swarmUser{stacks{hosts(t, 2, "--docker-api-addr", ":2376"), t.TempDir()}, new(sync.Map)}

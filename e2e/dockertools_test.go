@@ -18,6 +18,7 @@ func upForTools(t *testing.T, programs ...string) stacks {
 }
 
 func TestContainersLongAreFoundByPrometheus(t *testing.T) {
+	slowContainers(t)
 	s := upForTools(t, "prometheus", "curl")
 	s.run(0, `swarmnet network create -d overlay --ipv6 back
 		swarmnet service create -d --name web -l team=a --network back -p 8080:80 --replicas 2 --image `+talker+`
@@ -47,6 +48,7 @@ for t in json.load(sys.stdin)["data"]["activeTargets"]:
 
 // Two files are left out: Docker passes over keys of the one, and the other has an option that only it knows.
 func TestContainersLongOfPublicFilesByBothDeploys(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	dir, _ := filepath.Abs("../internal/docker/compose/testdata/public")
@@ -101,6 +103,7 @@ assert c.services.list() == [] and c.configs.list() == []
 `
 
 func TestContainersLongOfServicesByDockerPy(t *testing.T) {
+	slowContainers(t)
 	s := upForTools(t, "/usr/bin/python3")
 	s.file("swarm.py", dockerPySwarm)
 	s.run(0, dockerAPI+"/usr/bin/python3 swarm.py "+talker)
@@ -140,6 +143,7 @@ const playbook = `
 `
 
 func TestContainersLongByAnsible(t *testing.T) {
+	slowContainers(t)
 	s := upForTools(t, "/usr/bin/ansible-playbook")
 	s.file("play.yml", playbook)
 	const play = dockerAPI + "HOME=$PWD LC_ALL=C.UTF-8 /usr/bin/ansible-playbook --diff play.yml </dev/null | cat"
@@ -158,6 +162,7 @@ func (c engineLab) initBothClusters() {
 
 // The tasks stay without a node, because Swarm could not run them on a kernel without IPVS.
 func TestContainersLongAnswerLikeSwarm(t *testing.T) {
+	slowContainers(t)
 	const service = `{"Name":"web","Labels":{"a":"b"},"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":8080}]},
 		"UpdateConfig":{"Parallelism":2},"TaskTemplate":{"Networks":[{"Target":"back"}],
 		"Placement":{"Constraints":["node.labels.none == 1"]},"ContainerSpec":{"Image":"` + whoamiImage + `",

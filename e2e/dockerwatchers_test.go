@@ -124,6 +124,7 @@ func (d *dozzle) awaits(id, events, log string) {
 }
 
 func TestContainersOfTasksAreFollowedThroughUpdatesAndCrashes(t *testing.T) {
+	longContainers(t)
 	s := upForTools(t)
 	d := startDozzle(s.engineSocket("docker.sock"))
 	s.run(0, `swarmnet service create --name web --replicas 2 --stop-signal TERM --health-cmd 'test -e /up' \
@@ -172,6 +173,7 @@ networks:
 `
 
 func TestContainersAnswerPortainer(t *testing.T) {
+	longContainers(t)
 	needContainers(t)
 	t.Parallel()
 	s := stacks{managerWithWorkers(t, 1), t.TempDir()}
@@ -233,6 +235,7 @@ func TestContainersAnswerPortainer(t *testing.T) {
 
 // swarm-cronjob starts a job by a forced update. Shepherd takes another image in PreviousSpec for a new version.
 func TestContainersLongAnswerCronjobAndShepherd(t *testing.T) {
+	slowContainers(t)
 	s := upForTools(t)
 	e := s.engineSocket("docker.sock")
 	e.gets(201, `POST /services/create {"Name":"job","Labels":{"swarm.cronjob.enable":"true"},

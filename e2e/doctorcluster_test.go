@@ -54,7 +54,6 @@ func TestE2EFindingsAreShared(t *testing.T) {
 
 func TestE2EDoctorWithoutQuorum(t *testing.T) {
 	slow(t, 60)
-	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	c.createWeb()
 	c.healthy("n1")
@@ -167,7 +166,7 @@ func TestE2EDoctorOnHealthyClusters(t *testing.T) {
 
 // Among forty nodes, doctor names the four faulty ones and no other. The log has the times.
 func TestE2EDoctorOnFortyNodes(t *testing.T) {
-	slow(t, 50)
+	slowAlone(t, 50, "forty daemons load the machine")
 	needs.Programs(t, "iptables")
 	c, _ := upMany(t, 40)
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "-p", "8080:80", "--", "swarmnet", "whoami")

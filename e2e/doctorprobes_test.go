@@ -58,7 +58,6 @@ func managerAndWorker(t *testing.T) cluster {
 // With ufw's defaults on one node, doctor names the policy on both nodes, and its cures work as typed.
 func TestE2EDoctorBesideUFW(t *testing.T) {
 	slow(t, 60)
-	t.Parallel()
 	needs.Programs(t, "ufw")
 	c := managerAndWorker(t)
 	c.sh("n2", "cp -a /etc/ufw /run/ufw; mount --bind /run/ufw /etc/ufw; ufw --force enable")
@@ -104,7 +103,6 @@ func TestE2EDoctorBesideLegacyIPTables(t *testing.T) {
 // managers.
 func TestE2EGossipPortClosed(t *testing.T) {
 	slow(t, 60)
-	t.Parallel()
 	needs.Programs(t, "iptables")
 	c := managerAndWorker(t)
 	c.box("box", "--network", "app")

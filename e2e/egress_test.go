@@ -25,7 +25,6 @@ func (c policyLab) serveOutside(node string, ports ...uint16) {
 // TestE2EEgressOnEveryWay shows that an egress policy decides on other hosts, the own host and published ports, in both
 // families, and that the service's networks and clients are not affected.
 func TestE2EEgressOnEveryWay(t *testing.T) {
-	t.Parallel()
 	slow(t, 20)
 	c := newPolicyLab(t)
 	c.serveOutside(lab.Outside, 9090, 9091)
@@ -74,7 +73,6 @@ func TestE2EEgressOnEveryWay(t *testing.T) {
 
 // TestE2EEgressOverTime follows a policy through the first packet, a rollback, damage and restarts of the daemon.
 func TestE2EEgressOverTime(t *testing.T) {
-	t.Parallel()
 	slow(t, 30)
 	needs.Programs(t, "nft", "nsenter")
 	c := newPolicyLab(t)
@@ -128,7 +126,6 @@ func TestE2EEgressOverTime(t *testing.T) {
 
 // On the ingress network, every node is a router. A task that chooses another one keeps its policy.
 func TestE2EEgressThroughAnotherNode(t *testing.T) {
-	t.Parallel()
 	slow(t, 10)
 	c := newPolicyLab(t)
 	c.serveOutside(lab.Outside, 9090)
@@ -147,7 +144,6 @@ func TestE2EEgressThroughAnotherNode(t *testing.T) {
 
 // TestE2EEgressAndOlderWorker shows that a worker which cannot enforce an egress policy has no task with one.
 func TestE2EEgressAndOlderWorker(t *testing.T) {
-	t.Parallel()
 	slow(t, 15)
 	old := os.Getenv("SWARMNET_LEVEL4")
 	if old == "" {

@@ -127,6 +127,7 @@ func (s secretLab) hasNoTunnel(node string) {
 }
 
 func TestE2EEncryptedNetwork(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	s := upSecret(t, lab.Underlay{}, "--encrypted")
 	s.carriesFullPackets(1390)
@@ -218,7 +219,6 @@ func TestE2EEncryptionPortIsTaken(t *testing.T) {
 // TestE2EEncryptAll encrypts a running cluster on an IPv6 underlay, narrows a path, moves the port, and goes back.
 func TestE2EEncryptAll(t *testing.T) {
 	slow(t, 60)
-	t.Parallel()
 	s := upSecret(t, lab.Underlay{IPv6: true}, "")
 	s.hasNoTunnel("n1")
 	s.do("cluster update --encrypt-all")
@@ -339,7 +339,6 @@ func (s secretLab) unable(node, program, why string) {
 // work again after each schedule. Five schedules have every event.
 func TestE2EEncryptionFailsClosed(t *testing.T) {
 	slow(t, 60)
-	t.Parallel()
 	schedules, err := strconv.Atoi(os.Getenv("SWARMNET_SCHEDULES"))
 	if err != nil {
 		schedules = 5

@@ -117,6 +117,7 @@ func (l *load) replies() []probe.Reply {
 }
 
 func TestE2ENodeDies(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := up(t)
 	c.createWeb()
@@ -206,6 +207,7 @@ func ids(rows []taskRow) []string {
 }
 
 func TestE2EManagerKilledAmidWrites(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := up(t)
 	nodes := lines[struct{ Hostname, ManagerStatus string }](t, c.must("n1", "node", "ls", "--format", "json"))

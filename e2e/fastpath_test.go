@@ -15,7 +15,6 @@ import (
 // and end with their entry node's removal or their task's death.
 func TestE2EFastPath(t *testing.T) {
 	slow(t, 1)
-	t.Parallel()
 	cfg := lab.Config{Binary: binary, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
 	c := cluster{labtest.Up(t, cfg), t}
 	for _, n := range []string{"n2", "n3"} {

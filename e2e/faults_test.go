@@ -102,7 +102,6 @@ func (c cluster) awaitFindings(faults []fault) (cures []string) {
 
 // injectAndMend gives a healthy cluster some faults at once, and follows doctor's cures.
 func injectAndMend(t *testing.T, faults ...fault) {
-	t.Parallel()
 	needs.Programs(t, "iptables", "nft")
 	c := managerWithWorkers(t, 2)
 	c.sh("n1", `swarmnet network create -d overlay app
@@ -132,7 +131,10 @@ func injectAndMend(t *testing.T, faults ...fault) {
 func TestE2EDoctorNamesEachFault(t *testing.T) {
 	slow(t, 150)
 	for _, f := range slices.Concat(serviceFaults(), workerFaults()) {
-		t.Run(f.name, func(t *testing.T) { injectAndMend(t, f) })
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			injectAndMend(t, f)
+		})
 	}
 }
 
@@ -140,15 +142,23 @@ func TestE2EDoctorNamesFaults(t *testing.T) {
 	long(t)
 	t.Parallel()
 	lengthy := func(f fault) bool { return !f.quick }
-	t.Run("services at once", func(t *testing.T) { injectAndMend(t, slices.DeleteFunc(serviceFaults(), lengthy)...) })
+	t.Run("services at once", func(t *testing.T) {
+		t.Parallel()
+		injectAndMend(t, slices.DeleteFunc(serviceFaults(), lengthy)...)
+	})
 	for _, f := range slices.DeleteFunc(workerFaults(), lengthy) {
-		t.Run(f.name, func(t *testing.T) { injectAndMend(t, f) })
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			injectAndMend(t, f)
+		})
 	}
 }
 
 // The errors of containerd lead to the same cures as those of the host's programs.
 func TestContainersLongHaveTheirFaultsNamed(t *testing.T) {
+	slowContainers(t)
 	needContainers(t)
+	t.Parallel()
 	of := func(name, args, says string, mend func(cluster, string)) fault {
 		return fault{object: "service " + name, says: says, mend: mend,
 			inject: func(c cluster) {

@@ -118,7 +118,6 @@ func TestE2EFloatingFaultsAtLength(t *testing.T) {
 // floatingFaults gives up to two of three nodes random faults, mostly the holder. It returns the most rounds in a row
 // in which no node answered, and in which two did.
 func floatingFaults(t *testing.T, count int) (none, two int) {
-	t.Parallel()
 	c := withFront(t, 3, 0)
 	seed := seeds.First(t) + uint64(count) // the long walk does not repeat the short one
 	rnd, lan, nodeOf := rand.New(rand.NewPCG(seed, 0)), c.watchFront(), map[string]string{}

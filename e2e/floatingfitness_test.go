@@ -39,7 +39,6 @@ func (c cluster) createProxy() string {
 
 func TestE2EFloatingLeavesAnUnfitHolder(t *testing.T) {
 	slow(t, 30)
-	t.Parallel()
 	needs.Programs(t, "nft")
 	c := withFront(t, 1, 2, onWorkers)
 	c.must("n1", "address", "move", "front", "n2")
@@ -85,7 +84,6 @@ func TestE2EFloatingProxyUpdateFailsNoRequest(t *testing.T) {
 func TestE2EFloatingBesideTheRelease(t *testing.T) {
 	slow(t, 30)
 	release := releasedProgram(t, "SWARMNET_LEVEL4")
-	t.Parallel()
 	cfg := lab.Config{Binary: release, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
 	c := cluster{labtest.Up(t, cfg), t}
 	c.must("n1", "address", "create", "--ip", front4.String(), "--ip", front6.String(), onWorkers, "front")

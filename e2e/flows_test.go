@@ -173,7 +173,6 @@ func (c policyLab) followFlows(flags string) func(flowCounts) {
 
 // TestE2EFlowsOverTime follows the counts through a reused address, restarts of a daemon, and its setting.
 func TestE2EFlowsOverTime(t *testing.T) {
-	t.Parallel()
 	slow(t, 90)
 	needs.Programs(t, "nft", "nsenter")
 	c := newPolicyLab(t)

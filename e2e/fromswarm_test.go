@@ -144,6 +144,7 @@ func (m move) moveProxy() {
 }
 
 func TestContainersLongMovingFromSwarm(t *testing.T) {
+	slowContainers(t)
 	m := upWithSwarm(t)
 	const inOldDB = "docker exec $(docker ps -qf name=db_main) "
 	m.answeredBy(true, false)

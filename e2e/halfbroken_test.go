@@ -63,8 +63,9 @@ func TestE2ELeaderWithAHungDiskIsReplaced(t *testing.T) {
 
 // TestE2EClockSteps sets the clocks of running nodes. Its parts share the build.
 func TestE2EClockSteps(t *testing.T) {
-	slow(t, 500)
+	slowAlone(t, 500, "it compiles a program first")
 	clocks := buildWithClocks(t)
+	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	soleManager := func(t *testing.T) cluster {
 		t.Cleanup(func() { noError(t, clocks.set("n1", 0)) })

@@ -215,6 +215,7 @@ func TestE2EHelpExamples(t *testing.T) {
 
 // TestContainersOfHelpExamples runs the examples with images. One in a registry of the lab stands for the public ones.
 func TestContainersOfHelpExamples(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker-registry", "openssl")
 	t.Parallel()
 	c, dir := managerWithWorkers(t, 0), exampleDir(t)

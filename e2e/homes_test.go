@@ -195,7 +195,6 @@ func heldUp(replies []probe.Reply) string {
 
 func TestE2EHomeWithoutTheFlag(t *testing.T) {
 	slow(t, 30)
-	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NoCluster: true, Homes: twoHomes}), t}
 	c.startDaemon("n1")
 	c.startDaemon("n2")
@@ -235,7 +234,6 @@ func TestE2EHomeWithoutTheFlag(t *testing.T) {
 func TestE2EHomesOverIPv6(t *testing.T) {
 	slow(t, 20)
 	needs.Programs(t, "nft")
-	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NoCluster: true, Underlay: lab.Underlay{IPv6Only: true}}), t}
 	c.startDaemon("n1")
 	c.sh("n1", `swarmnet cluster init --advertise-addr 2001:db8::1; swarmnet cluster update --encrypt-all
@@ -273,6 +271,7 @@ func TestE2EDashboardOfHomes(t *testing.T) {
 }
 
 func TestContainersLongAtHome(t *testing.T) {
+	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Containerd: true, Homes: twoHomes}), t}

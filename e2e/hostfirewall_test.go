@@ -40,7 +40,6 @@ const ownFiles = `for d in /etc /var/log; do t=$(mktemp -d /run/own.XXXXXX) && c
 // rules of swarmnet may be left in the firewall.
 func TestE2EHostFirewalls(t *testing.T) {
 	slow(t, 70)
-	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
 	sh := func(t *testing.T, node, line string) string {
 		t.Helper()

@@ -93,6 +93,8 @@ func (c cluster) awaitContainers(node string, n int) {
 }
 
 func TestContainersOnOneNode(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t)
 	t.Parallel()
 	p := page{hosts(t, 1)}

@@ -31,12 +31,14 @@ type dialect struct {
 
 // TestContainersOfDockersPage runs the commands of Docker's page on networking with images, on two nodes.
 func TestContainersOfDockersPage(t *testing.T) {
+	longContainers(t)
 	needContainers(t)
 	dockersPage(t, dialect{"swarmnet ", inWhoami, "--health-http 80", "--verify 0s", false})
 }
 
 // TestContainersOfDockersPageByDocker types the same commands for the docker CLI.
 func TestContainersOfDockersPageByDocker(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker")
 	const check = "--health-cmd 'wget -qO- http://127.0.0.1' --health-interval 1s"
 	dockersPage(t, dialect{dockerAPI + "docker ", whoamiImage, check, "--update-monitor 1ms", true})
@@ -94,6 +96,8 @@ func dockersPage(t *testing.T, d dialect) {
 }
 
 func TestContainersThroughFailures(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t)
 	t.Parallel()
 	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
@@ -154,6 +158,7 @@ func TestContainersThroughFailures(t *testing.T) {
 
 // TestContainersNoFailedRequest sends at least 5,000 requests for each event. `make flood` sends 100,000.
 func TestContainersNoFailedRequest(t *testing.T) {
+	longContainers(t)
 	needContainers(t)
 	t.Setenv("SWARMNET_RATE", fmt.Sprint(number("SWARMNET_RATE", labtest.Load(2500))))
 	t.Setenv("SWARMNET_REQUESTS", fmt.Sprint(number("SWARMNET_REQUESTS", 2500)))

@@ -26,6 +26,8 @@ var seeded = []labimage.File{
 
 // TestContainersAsStackFilesHaveThem shares one node between the settings of images, mounts and processes.
 func TestContainersAsStackFilesHaveThem(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t)
 	t.Parallel()
 	p := page{managerWithWorkers(t, 0)}
@@ -176,6 +178,8 @@ func (p page) imageChecks(string) {
 
 // TestContainersLeaveNothingOld rolls out releases on a worker, which knows no spec of a service, and cuts its power.
 func TestContainersLeaveNothingOld(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t, "docker-registry", "openssl")
 	t.Parallel()
 	p := page{managerWithWorkers(t, 1)}

@@ -10,6 +10,8 @@ import (
 )
 
 func TestContainersFollowTheirTag(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 0)
@@ -44,6 +46,7 @@ func TestContainersFollowTheirTag(t *testing.T) {
 }
 
 func TestContainersMergeSettingsWithTheirImage(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	d := dockerNode{page{managerWithWorkers(t, 0)}}

@@ -19,6 +19,7 @@ import (
 
 // TestContainersLongFromALaptop types the tutorial's last part into a terminal, with the client-only build.
 func TestContainersLongFromALaptop(t *testing.T) {
+	slowContainers(t)
 	pg, files := postgresFiles(t)
 	needContainers(t, "script")
 	dir := t.TempDir()
@@ -44,6 +45,8 @@ func TestContainersLongFromALaptop(t *testing.T) {
 }
 
 func TestContainersNeedNoRegistry(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)

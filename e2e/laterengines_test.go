@@ -35,12 +35,14 @@ func usualDocker(c engineLab) {
 }
 
 func TestContainersLongOfDockerTodayAreMembers(t *testing.T) {
+	slowContainers(t)
 	upWithLaterDocker(t, usualDocker).dockersAreMembers()
 }
 
 // From version 28 on, Docker may choose a gateway for each family, and asks both for the container's ports. Version 28
 // does that only beside a network without IPv4.
 func TestContainersLongOfDockerWithTwoGateways(t *testing.T) {
+	slowContainers(t)
 	c := upWithLaterDocker(t, usualDocker)
 	c.do("n1", "swarmnet network create -d overlay --attachable --ipv6 both")
 	c.do("n2", "docker network create bridge4; docker network create --ipv4=false --ipv6 --subnet fd00:9::/64 bridge6")
@@ -67,6 +69,7 @@ func TestContainersLongOfDockerWithTwoGateways(t *testing.T) {
 
 // Ubuntu's snap has its pid file elsewhere, and mounts the containers' namespaces only for itself.
 func TestContainersLongOfDockerAsInASnap(t *testing.T) {
+	slowContainers(t)
 	c := upWithLaterDocker(t, func(c engineLab) {
 		c.do("n2", `mkdir -p /run/systemd/system; echo '{}' >docker.json
 			for dir in /etc/docker /opt; do [ ! -d $dir ] || mount -t tmpfs none $dir; done # the engine writes there
@@ -97,6 +100,7 @@ netavark_plugin_dirs = [%q]
 `
 
 func TestContainersLongOfPodmanTodayAreMembers(t *testing.T) {
+	slowContainers(t)
 	c := upWithLaterEngines(t)
 	c.write("n2", "containers.conf", fmt.Sprintf(laterPodmanConf, c.dir("n2"), filepath.Dir(netavarkPlugin(t))))
 	const podman = `CONTAINERS_CONF="$1/containers.conf" podman `

@@ -70,6 +70,7 @@ func TestE2EAttachedOutputIsLossless(t *testing.T) {
 }
 
 func TestContainersLoseNoAttachedOutput(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	all := hosts(t, 1).containerPipings()
@@ -91,6 +92,7 @@ func TestE2ELogsSayWhereLinesAreMissing(t *testing.T) {
 }
 
 func TestContainersLongGigabyteReachesASlowReader(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "docker", "sha256sum")
 	c := hosts(t, 1)
 	for _, p := range append(c.containerPipings(), c.piping("swarmnet", "--")) {
@@ -110,6 +112,7 @@ func TestContainersLongGigabyteReachesASlowReader(t *testing.T) {
 
 // The sizes make commands end while their last output is in different pipes on its way.
 func TestContainersLongPauseOfAReaderLosesNothing(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	c, pauses := hosts(t, 1), ""
@@ -125,6 +128,7 @@ func TestContainersLongPauseOfAReaderLosesNothing(t *testing.T) {
 }
 
 func TestContainersLongServiceLogsReachTheEndOfALargeLog(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
 	c := witnesses(t)

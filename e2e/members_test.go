@@ -30,7 +30,6 @@ const (
 // command, and has what was acknowledged.
 func TestE2EMembers(t *testing.T) {
 	slow(t, 300)
-	t.Parallel()
 	walkMembers(t, nil)
 }
 

@@ -13,6 +13,7 @@ import (
 )
 
 func TestE2EPublishedPort(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := up(t)
 	c.createWeb()
@@ -75,6 +76,7 @@ func (s sandbox) lookup(name string) []string {
 }
 
 func TestE2ENamesAndVIP(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

@@ -92,6 +92,7 @@ func TestE2EInitNamesAWrongAddress(t *testing.T) {
 }
 
 func TestE2EServiceLogsOfAllTasks(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
 	c.refused("n1", 1, []string{"exit status 3", "service logs fails"}, "service", "create", "--name", "fails",

@@ -81,6 +81,7 @@ func clusterWithFlags(t *testing.T, flags ...string) cluster {
 
 // TestE2EMetrics follows a cluster by its metrics until it loses its quorum. No log record has a key twice.
 func TestE2EMetrics(t *testing.T) {
+	alsoRaced()
 	long(t)
 	t.Parallel()
 	c := clusterWithFlags(t, "--log-format", "json", "--log-level", "debug")

@@ -100,6 +100,7 @@ const (
 // modes, from the same and from another node, for both families, over TCP and UDP. The virtual machine runs it over
 // IPVS.
 func TestE2EPolicyOnEveryWay(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := newPolicyLab(t)
 	db := c.service("db", policyOnWorker+policyHostPort+policyMeshPort+"--network app --allow-from web")[0]
@@ -224,7 +225,6 @@ func TestE2EPolicyOverTime(t *testing.T) {
 
 // TestE2EPolicyAndOlderWorker shows that a worker which does not know policies has no task with one.
 func TestE2EPolicyAndOlderWorker(t *testing.T) {
-	t.Parallel()
 	slow(t, 60)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {

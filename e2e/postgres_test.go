@@ -193,6 +193,7 @@ func (p *postgres) commands() []change {
 
 // TestContainersPostgres takes a database through one event of each kind.
 func TestContainersPostgres(t *testing.T) {
+	longContainers(t)
 	p := newPostgres(t)
 	node := p.volume("data").node
 	for _, o := range outages {
@@ -214,6 +215,7 @@ func TestContainersPostgres(t *testing.T) {
 
 // TestContainersPostgresAtRandom also hits the manager, updates the service during outages, and has more commands.
 func TestContainersPostgresAtRandom(t *testing.T) {
+	slowContainers(t)
 	p := newPostgres(t)
 	seed, duration := chaosOptions(t, 10*time.Minute)
 	r := rand.New(rand.NewPCG(seed, 23))

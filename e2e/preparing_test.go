@@ -13,6 +13,7 @@ func TestE2EClusterOnLoopback(t *testing.T) {
 
 // Another device has the network's VNI, so the fabric cannot be set up.
 func TestContainersLongFabricErrorReachesTheCommands(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	d := dockerNode{page{hosts(t, 1)}}

@@ -19,7 +19,6 @@ import (
 // TestE2EPrograms runs the example in Go, and those in Python and Node.js from docs/programs.md, on a host outside the
 // cluster. A language whose packages are missing is skipped, with the reason.
 func TestE2EPrograms(t *testing.T) {
-	t.Parallel()
 	slow(t, 120)
 	c := up(t)
 	dir := filepath.Join(c.Dir(), "programs")
@@ -74,7 +73,6 @@ func TestE2EPrograms(t *testing.T) {
 // TestE2EOldPrograms runs programs in Go and Node.js that have the protos of the first version whose API is kept. They
 // also scale a service with fields that they do not know, and must change nothing else of it.
 func TestE2EOldPrograms(t *testing.T) {
-	t.Parallel()
 	slow(t, 80)
 	if os.Getenv("SWARMNET_OLD") == "" {
 		t.Skip("SWARMNET_OLD names no old version: make e2e-long builds it")

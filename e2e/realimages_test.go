@@ -21,6 +21,8 @@ exec /usr/sbin/nginx -e stderr -c /tmp/conf -g 'daemon off;'
 
 // TestContainersLongRealImages runs Debian's nginx, Redis and PostgreSQL with the settings of their usual images.
 func TestContainersLongRealImages(t *testing.T) {
+	slowContainers(t)
+	alsoOnContainerd2()
 	needContainers(t, "/usr/sbin/nginx", "redis-server", "redis-cli", "psql", "flock", "ldd")
 	t.Parallel()
 	p := page{managerWithWorkers(t, 0)}
@@ -74,6 +76,7 @@ func TestContainersLongRealImages(t *testing.T) {
 // TestContainersLongUpgradeChecksNoRunningTask has tasks whose image's check fails: one of a daemon of level 3,
 // and one of this version's in a cluster of that level.
 func TestContainersLongUpgradeChecksNoRunningTask(t *testing.T) {
+	slowContainers(t)
 	needContainers(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL3")
 	t.Parallel()

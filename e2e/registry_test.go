@@ -66,6 +66,8 @@ func (c cluster) logIn(node, password string) string {
 }
 
 func TestContainersFromARegistryWithAPassword(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t, "docker-registry", "openssl")
 	t.Parallel()
 	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1}), t}}

@@ -54,6 +54,8 @@ func release(t *testing.T, version string, size int) []byte {
 
 // One task with a port in host mode on one node is the hardest case: its successor has no other place.
 func TestContainersOutlastTheirRegistry(t *testing.T) {
+	longContainers(t)
+	alsoOnContainerd2()
 	needContainers(t)
 	t.Parallel()
 	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}

@@ -97,7 +97,6 @@ func TestE2EResolverAcrossVersions(t *testing.T) {
 	if old == "" {
 		t.Skip("SWARMNET_OLD names no program: make builds it from the history, which a shallow clone lacks")
 	}
-	t.Parallel()
 	c := hosts(t, 1)
 	c.must("n1", "network", "create", "one")
 	c.box("a", "--network", "one")

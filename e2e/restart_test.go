@@ -141,7 +141,6 @@ func TestE2EWholeClusterOffAndOn(t *testing.T) {
 // anything, so that clients do not notice the restart either.
 func TestE2EDaemonAwayForLong(t *testing.T) {
 	slow(t, 40)
-	t.Parallel()
 	c := up(t)
 	c.createWeb()
 	c.must("n1", "service", "create", "--name", "old", "--replicas", "3", "--network", "app", "--publish", "8081:80", "--", "swarmnet", "whoami")

@@ -30,7 +30,6 @@ func (c cluster) onNodes(do func(string) error, nodes ...string) {
 // TestE2ERootRotation replaces the root under load, and then while nodes and the leader are off.
 func TestE2ERootRotation(t *testing.T) {
 	slow(t, 60)
-	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	boot := func(n string) error { return c.Start(t.Context(), n) }
 	c.must("n1", "network", "create", "-d", "overlay", "app")
@@ -86,7 +85,6 @@ func TestE2ERootRotation(t *testing.T) {
 func TestE2EExternalRoot(t *testing.T) {
 	slow(t, 30)
 	needs.Programs(t, "openssl")
-	t.Parallel()
 	c, dir, addr := hosts(t, 3), t.TempDir(), lab.Addr("n1").String()+":4747"
 	sh := func(script string, pieces ...string) string {
 		t.Helper()

@@ -71,6 +71,7 @@ func TestE2ERunSignal(t *testing.T) {
 }
 
 func TestE2ELifecycle(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := hosts(t, 1)
 	script := []string{"--", "sh", "-c", "echo run; sleep 0.2; exit 3"}

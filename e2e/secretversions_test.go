@@ -143,6 +143,7 @@ func TestE2EChangingASecretFailsNoRequest(t *testing.T) {
 
 // TestContainersGetSecretsAndALogin has a worker without a login of its own.
 func TestContainersGetSecretsAndALogin(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "docker-registry", "openssl")
 	t.Parallel()
 	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1}), t}}

@@ -32,6 +32,7 @@ func (c cluster) spread(service string, tasks int, right func(onN3 int) bool) {
 // TestE2EStartFirstAnswersThroughout updates a service with one task. With start-first, its port and its VIP
 // answer all the time. With stop-first, they do not answer while the task is replaced.
 func TestE2EStartFirstAnswersThroughout(t *testing.T) {
+	alsoRaced()
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
@@ -94,6 +95,7 @@ func TestE2EStartFirstAnswersThroughout(t *testing.T) {
 // TestE2EFailingUpdates shows that a failing update pauses, continues or rolls back, as configured, and that a
 // rollback restores everything, including ports.
 func TestE2EFailingUpdates(t *testing.T) {
+	alsoRaced()
 	long(t)
 	t.Parallel()
 	c := up(t)

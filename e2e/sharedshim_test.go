@@ -35,6 +35,7 @@ func (p page) supervised(name string) {
 }
 
 func TestContainersLongLeaveTheirShimAsItWas(t *testing.T) {
+	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "run -d --name neighbour"+echoing)
 	const files = "ls /proc/$(" + sharedShims + ")/fd | wc -l"
@@ -57,6 +58,7 @@ func TestContainersLongLeaveTheirShimAsItWas(t *testing.T) {
 
 // A shim that wakes up must leave the next run of a container alone.
 func TestContainersLongOutlastTheStallOfTheirShim(t *testing.T) {
+	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "run -d --name neighbour"+echoing)
 	p.types("n1", "run -d --name again --network host"+echoing)
@@ -71,6 +73,7 @@ func TestContainersLongOutlastTheStallOfTheirShim(t *testing.T) {
 }
 
 func TestContainersLongAreFencedOneByOne(t *testing.T) {
+	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "run -d --name neighbour"+echoing)
 	p.types("n1", "service create --name db --on-node-loss fence --fence-after 15s"+echoing)
@@ -83,6 +86,8 @@ func TestContainersLongAreFencedOneByOne(t *testing.T) {
 }
 
 func TestContainersLongKeepTheirShimsThroughVersions(t *testing.T) {
+	slowContainers(t)
+	alsoOnContainerd2()
 	needContainers(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL4")
 	t.Parallel()

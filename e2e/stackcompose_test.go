@@ -43,6 +43,7 @@ func (s stacks) project(t *testing.T, name, text string) stacks {
 //	#$ prepares the directory    #! the only error of the deploy    #+ follows its advice
 //	#> output of the deploy      #? succeeds afterwards
 func TestContainersLongOfSelfHostedApplications(t *testing.T) {
+	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
 	files, _ := filepath.Glob("testdata/applications/*.yml")
@@ -88,6 +89,7 @@ func (s stacks) application(name, text string) {
 }
 
 func TestContainersFollowTheirRelativeBinds(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "unshare")
 	t.Parallel()
 	s := composeLab(t).project(t, "shop", `services:

@@ -39,6 +39,7 @@ func (s stacks) startsNoTask(name, script string) {
 }
 
 func TestContainersOfStacks(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "/usr/bin/redis-server", "/usr/bin/redis-cli", "flock", "ldd", "docker-registry", "openssl")
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 1)}

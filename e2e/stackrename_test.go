@@ -13,6 +13,7 @@ const renamedStack = `services:
 volumes: {data: {}}`
 
 func TestContainersLongRenamedServiceIsTheOnlyWriter(t *testing.T) {
+	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
 	p := page{managerWithWorkers(t, 0)}

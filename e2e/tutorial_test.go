@@ -36,6 +36,7 @@ func hasShownOutput(out, shown string) bool {
 
 // TestContainersOfTheTutorial types the commands of the tutorial, which include those of the README's stack.
 func TestContainersOfTheTutorial(t *testing.T) {
+	longContainers(t)
 	needContainers(t)
 	t.Parallel()
 	shell, observes := readerShell(t, ".."), regexp.MustCompile(` (probe|doctor|ls|ps)\b`)
@@ -66,6 +67,7 @@ func TestContainersOfTheTutorial(t *testing.T) {
 
 // TestContainersInALab loads an image while one node is off, and before another exists.
 func TestContainersInALab(t *testing.T) {
+	longContainers(t)
 	needContainers(t)
 	t.Parallel()
 	image := labimage.New(map[string]any{"Cmd": []string{"/bin/echo", "hello"}}, busyboxLayer(t))

@@ -10,6 +10,7 @@ import (
 func (c cluster) volumesOf(node string) string { return c.Dir() + "/" + node + "/data/volumes" }
 
 func TestContainersMoveWithTheirVolumes(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "flock", "ldd", "docker", "tar")
 	t.Parallel()
 	c := witnesses(t)
@@ -52,6 +53,7 @@ func TestContainersMoveWithTheirVolumes(t *testing.T) {
 }
 
 func TestContainersLongMovesAreInterrupted(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "flock", "ldd", "tc")
 	t.Parallel()
 	c := witnesses(t)

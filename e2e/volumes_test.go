@@ -58,6 +58,7 @@ func (c cluster) rejoin(node string) {
 const onN3 = " --constraint node.hostname==n3"
 
 func TestContainersFollowTheirVolumes(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "flock", "ldd", "docker")
 	t.Parallel()
 	c := witnesses(t)
@@ -116,6 +117,7 @@ services:
 volumes: {data: {}}`
 
 func TestContainersLongServicesShareVolumes(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "flock", "ldd", "docker")
 	t.Parallel()
 	c := witnesses(t)
@@ -158,6 +160,7 @@ func TestContainersLongServicesShareVolumes(t *testing.T) {
 }
 
 func TestContainersLongHostsKeepTheirSlots(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
 	c := witnesses(t)
@@ -192,6 +195,7 @@ func TestContainersLongHostsKeepTheirSlots(t *testing.T) {
 
 // TestContainersLongBackUpAVolume runs the commands of docs/databases.md.
 func TestContainersLongBackUpAVolume(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
@@ -210,6 +214,7 @@ func TestContainersLongBackUpAVolume(t *testing.T) {
 }
 
 func TestContainersLongUpgradeFindsVolumes(t *testing.T) {
+	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_LEVEL4"), Managers: 1, Workers: 2}), t}
@@ -232,7 +237,6 @@ func TestContainersLongUpgradeFindsVolumes(t *testing.T) {
 
 func TestE2EManyVolumesCostNoTraffic(t *testing.T) {
 	slow(t, 60)
-	t.Parallel()
 	c := managerWithWorkers(t, 1)
 	dir := c.Dir() + "/n2/data/volumes"
 	c.sh("n2", "mkdir -p "+dir+"; cd "+dir+"; seq 10000 | xargs mkdir; seq -f %g/file 10000 | xargs touch")

@@ -11,9 +11,12 @@ import (
 
 func TestFullRunContinuesWhereItStopped(t *testing.T) {
 	const script = `set -euo pipefail; . ../../../.ci/steps.sh; begin "$1"; fails=$2 dies=$3
+		echo "$seed"
 		work() { echo "<$1>"; [[ $1 != "$dies" ]] || kill -9 $$; [[ $1 != "$fails" ]]; }
 		for name in a b c; do step work $name; done; end`
 	record := filepath.Join(t.TempDir(), "record")
+	t.Setenv("SEED", "")
+	var seeds []string
 	for _, run := range []struct {
 		fails, dies, runs string
 		passed            int // rows of the table
@@ -29,6 +32,11 @@ func TestFullRunContinuesWhereItStopped(t *testing.T) {
 		if ran != run.runs || len(rows) != run.passed || (err == nil) != (run.passed == 3) {
 			t.Fatalf("%+v: %v\n%s", run, err, out)
 		}
+		seeds = append(seeds, strings.Fields(string(out))[0])
+	}
+	kept := seeds[0] == seeds[1] && seeds[1] == seeds[2]
+	if !kept || seeds[3] == seeds[0] {
+		t.Errorf("the seeds are %v: only the last call begins a run", seeds)
 	}
 }
 

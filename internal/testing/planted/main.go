@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,13 +31,36 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("planted", flag.ContinueOnError)
 	verbose := flags.Bool("v", false, "print what the tests say, and each bug's sentence")
 	parallel := flags.Int("p", runtime.NumCPU(), "how many bugs at a time")
+	pattern := flags.String("run", "", "only bugs whose name or test matches this `regexp`")
+	changed := flags.String("changed", "", "only bugs in the packages of the paths in this `file`, or with tests there")
+	passed := flags.String("passed", "", "leave out the bugs in this `file`, and add those that are caught")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	chosen := choose(bugs(), flags.Args())
-	if len(chosen) == 0 {
-		return fmt.Errorf("no bug is called %s", strings.Join(flags.Args(), " or "))
+	chosen, err := choose(bugs(), flags.Args(), *pattern)
+	if err != nil {
+		return err
 	}
+	if *changed != "" {
+		files, err := os.ReadFile(*changed)
+		if err != nil {
+			return err
+		}
+		all := len(chosen)
+		chosen = affected(chosen, strings.Split(string(files), "\n"))
+		fmt.Fprintf(out, "LEFT OUT: %d bugs in unchanged packages\n", all-len(chosen))
+	}
+	record, err := os.OpenFile(cmp.Or(*passed, os.DevNull), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	defer record.Close()
+	earlier, err := io.ReadAll(record)
+	if err != nil {
+		return err
+	}
+	caught := strings.Split(string(earlier), "\n")
+	chosen = slices.DeleteFunc(chosen, func(b Bug) bool { return slices.Contains(caught, b.Name) })
 	l, err := newLab(ctx)
 	if err != nil {
 		return err
@@ -66,6 +91,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		v := verdicts[i]
 		if !v.caught {
 			missed = append(missed, b.Name+" ("+v.word+")")
+		} else if _, err := fmt.Fprintln(record, b.Name); err != nil {
+			return err
 		}
 		fmt.Fprintf(out, "%-10s %-32s %s\n", v.word, b.Name, b.Test)
 		if *verbose || !v.caught {
@@ -80,19 +107,6 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return fmt.Errorf("%s: write a test that fails with them, or bring the list up to date", strings.Join(missed, ", "))
 	}
 	return nil
-}
-
-func choose(all []Bug, names []string) (out []Bug) {
-	for _, b := range all {
-		pick := len(names) == 0
-		for _, n := range names {
-			pick = pick || strings.HasPrefix(b.Name, n)
-		}
-		if pick {
-			out = append(out, b)
-		}
-	}
-	return out
 }
 
 func indent(s string) string {

@@ -42,13 +42,13 @@ func TestListIsUpToDate(t *testing.T) {
 
 func TestChoose(t *testing.T) {
 	all := []Bug{{Name: "wal-a"}, {Name: "wal-b"}, {Name: "dns-a"}}
-	if got := choose(all, nil); len(got) != 3 {
+	if got, _ := choose(all, nil, ""); len(got) != 3 {
 		t.Error(got)
 	}
-	if got := choose(all, []string{"wal", "dns-a"}); len(got) != 3 {
+	if got, _ := choose(all, []string{"wal", "dns-a"}, ""); len(got) != 3 {
 		t.Error(got)
 	}
-	if got := choose(all, []string{"wal-b"}); len(got) != 1 || got[0].Name != "wal-b" {
+	if got, _ := choose(all, []string{"wal-b"}, ""); len(got) != 1 || got[0].Name != "wal-b" {
 		t.Error(got)
 	}
 }

@@ -1,7 +1,7 @@
 // Command report reads the output of `go test -json` and prints what `go test` would: a line for each package, and the
 // output of the tests that failed. It adds the tests that took long, and the skips that skips.go does not list.
 //
-//	go test -json ./... | go run ./internal/testing/report [-strict] [-extra FILE]
+//	go test -json ./... | go run ./internal/testing/report [-strict] [-partial] [-extra FILE] [-passed FILE]
 //
 // Other lines are copied, and checked as the output of `go test -v`. The exit status is 1 if a test failed, if none
 // ran, or if -strict is given and a skip is not listed.
@@ -10,19 +10,20 @@ package main
 import (
 	"flag"
 	"fmt"
-	"io"
 	"os"
 )
 
 func main() {
-	strict := flag.Bool("strict", false, "fail if a skip is not listed")
-	var extra io.Writer
+	var o options
+	flag.BoolVar(&o.strict, "strict", false, "fail if a skip is not listed")
+	flag.BoolVar(&o.partial, "partial", false, "do not fail if no test ran")
+	flag.StringVar(&o.passed, "passed", "", "add the tests that passed to this `file`")
 	flag.Func("extra", "append the tests that lack a program to this `file`", func(name string) (err error) {
-		extra, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+		o.extra, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 		return err
 	})
 	flag.Parse()
-	if err := run(os.Stdin, os.Stdout, extra, *strict); err != nil {
+	if err := run(os.Stdin, os.Stdout, o); err != nil {
 		fmt.Fprintln(os.Stderr, "report:", err)
 		os.Exit(1)
 	}

@@ -25,18 +25,37 @@ type event struct {
 
 type test struct{ pkg, name string }
 
+func (t test) top() test {
+	name, _, _ := strings.Cut(t.name, "/")
+	return test{t.pkg, name}
+}
+
+type options struct {
+	strict  bool
+	partial bool      // other commands run the rest of a selection, so this one may have no test
+	extra   io.Writer // if not nil, it gets the tests that lack a program
+	passed  string    // the file of passes
+}
+
 type report struct {
 	out                     io.Writer
 	output                  map[test][]string // of the tests and packages that have not ended
 	passed, failed, skipped int
 	unlisted                []string
 	extra                   map[test]bool // skipped for a missing program; nil if no other target will run them
+	passes                  *passes
+	blamed                  map[string]bool // running packages with a failed test
+	started                 string          // the package that lines of text belong to
 }
 
-// run writes the report to out. If extra is not nil, it gets the tests that lack a program.
-func run(in io.Reader, out, extra io.Writer, strict bool) error {
-	r := report{out: out, output: map[test][]string{}}
-	if extra != nil {
+// run writes the report to out.
+func run(in io.Reader, out io.Writer, o options) error {
+	record, err := readPasses(o.passed)
+	if err != nil {
+		return err
+	}
+	r := report{out: out, output: map[test][]string{}, passes: record, blamed: map[string]bool{}}
+	if o.extra != nil {
 		r.extra = map[test]bool{}
 	}
 	lines := bufio.NewScanner(in)
@@ -53,22 +72,27 @@ func run(in io.Reader, out, extra io.Writer, strict bool) error {
 		fmt.Fprintln(out, "skipped:", skip)
 	}
 	for t := range r.extra {
-		if _, err := fmt.Fprintln(extra, t.pkg, t.name); err != nil {
+		if _, err := fmt.Fprintln(o.extra, t.pkg, t.name); err != nil {
 			return err
 		}
 	}
 	if len(r.extra) > 0 {
 		fmt.Fprintf(out, "tests that need more programs, left to make test-extra: %d\n", len(r.extra))
 	}
+	if len(record.earlier) > 0 {
+		fmt.Fprintf(out, "tests that had passed before, and were not repeated: %d\n", len(record.earlier))
+	}
 	fmt.Fprintf(out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 	switch {
 	case lines.Err() != nil:
 		return lines.Err()
+	case record.err != nil:
+		return record.err
 	case r.failed > 0:
 		return errors.New("tests failed")
-	case r.passed+r.skipped == 0:
+	case r.passed+r.skipped+len(record.earlier) == 0 && !o.partial:
 		return errors.New("no test ran")
-	case strict && len(r.unlisted) > 0:
+	case o.strict && len(r.unlisted) > 0:
 		return errors.New("make the skipped tests run, or list them in internal/testing/report/skips.go")
 	}
 	return nil
@@ -79,6 +103,9 @@ func (r *report) event(e event) {
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
+	case "start":
+		r.started = e.Package
+		delete(r.blamed, e.Package)
 	case "run":
 		r.output[t] = nil // it is named if it never ends, also without output
 	case "output":
@@ -99,12 +126,12 @@ func (r *report) event(e event) {
 func (r *report) testEnded(e event, output string) {
 	switch e.Action {
 	case "pass":
-		r.passed++
+		r.pass(test{e.Package, e.Test})
 		if e.Elapsed >= slow && !strings.Contains(e.Test, "/") {
 			fmt.Fprintf(r.out, "%5.0f s %s\n", e.Elapsed, e.Test)
 		}
 	case "fail":
-		r.failed++
+		r.fail(test{e.Package, e.Test})
 		if !strings.Contains(output, "--- FAIL") { // its process was killed
 			fmt.Fprintf(r.out, "--- NOT ENDED: %s\n", e.Test)
 		}
@@ -134,6 +161,9 @@ func (r *report) packageEnded(e event, output []string) {
 		fmt.Fprint(r.out, output[len(output)-1])
 	case e.Action == "fail":
 		r.failed++
+		if !r.blamed[e.Package] {
+			r.passes.repeatPackage(e.Package)
+		}
 		// A panic or a timeout leaves tests without an end, and its trace in the output of one of them.
 		byName := func(a, b test) int { return strings.Compare(a.name, b.name) }
 		for _, t := range slices.SortedFunc(maps.Keys(r.output), byName) {
@@ -151,21 +181,32 @@ func (r *report) text(line string) {
 	if words := strings.Fields(line); len(words) >= 3 && words[0] == "---" {
 		switch words[1] {
 		case "PASS:":
-			r.passed++
+			r.pass(test{r.started, words[2]})
 		case "FAIL:":
-			r.failed++
+			r.fail(test{r.started, words[2]})
 		case "SKIP:":
-			r.skip("", words[2], "")
+			r.skip(r.started, words[2], "")
 		}
 	}
+}
+
+func (r *report) pass(t test) {
+	r.passed++
+	r.passes.pass(t)
+}
+
+func (r *report) fail(t test) {
+	r.failed++
+	r.blamed[t.pkg] = true
+	r.passes.repeat(t)
 }
 
 func (r *report) skip(pkg, name, output string) {
 	r.skipped++
 	if r.extra != nil && strings.Contains(output, needs.Message) {
-		top, _, _ := strings.Cut(name, "/")
-		r.extra[test{pkg, top}] = true
+		r.extra[test{pkg, name}.top()] = true
 	} else if !listed(name, output) {
+		r.passes.repeat(test{pkg, name})
 		message, _, _ := strings.Cut(output, "--- SKIP")
 		r.unlisted = append(r.unlisted, name+" "+strings.TrimSpace(message))
 	}

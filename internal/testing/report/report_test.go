@@ -1,18 +1,25 @@
 package main
 
 import (
+	"bytes"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
 const sample = `package sample
 
-import ("strings"; "syscall"; "testing")
+import ("os"; "strings"; "syscall"; "testing")
 
+var leaked bool
+
+func TestMain(m *testing.M)     { if m.Run(); leaked { os.Exit(1) } }
+func TestLeaks(t *testing.T)    { leaked = true }
 func TestPasses(t *testing.T)   { t.Log("chatter") }
 func TestFails(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Error("the cause") }) }
 func TestBuried(t *testing.T)   { t.Error("the cause"); print(strings.Repeat("a log\n", 40)) }
@@ -23,21 +30,27 @@ func TestPanics(t *testing.T)   { go panic("the trace"); select {} }
 func TestVanishes(t *testing.T) { syscall.Kill(syscall.Getpid(), syscall.SIGKILL); select {} }
 `
 
-// The input comes from the go command, so that a change of its format shows.
-func TestReport(t *testing.T) {
+// build returns the sample's test program, and the converter of the go command, so that a change of its format shows.
+func build(t *testing.T) (program, test2json string) {
+	t.Helper()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "sample_test.go")
 	if err := os.WriteFile(file, []byte(sample), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	program := filepath.Join(dir, "sample.test")
+	program = filepath.Join(dir, "sample.test")
 	if out, err := exec.Command("go", "test", "-vet=off", "-c", "-o", program, file).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	test2json := filepath.Join(dir, "test2json") // `go tool` would compile the standard library with its own flags
+	test2json = filepath.Join(dir, "test2json") // `go tool` would compile the standard library with its own flags
 	if out, err := exec.Command("go", "build", "-o", test2json, "cmd/test2json").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	return program, test2json
+}
+
+func TestReport(t *testing.T) {
+	program, test2json := build(t)
 	for _, c := range []struct {
 		run                  string
 		plain, strict, extra bool
@@ -66,12 +79,48 @@ func TestReport(t *testing.T) {
 		if c.extra {
 			extra = &out
 		}
-		err := run(strings.NewReader(string(in)), &out, extra, c.strict)
+		err := run(strings.NewReader(string(in)), &out, options{extra: extra, strict: c.strict})
 		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%+v: error %v", c, err)
 		}
 		if !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "chatter") {
 			t.Errorf("%+v: output\n%s", c, &out)
+		}
+	}
+}
+
+func TestTheNextAttemptRepeatsOnlyWhatHasNotPassed(t *testing.T) {
+	program, test2json := build(t)
+	const pick = "../../../.ci/pick"
+	started := regexp.MustCompile(`=== RUN +Test(\w+)(?:\n|\\n)`)
+	for _, c := range []struct{ run, skip, wanted, first, second string }{
+		{run: "Passes", first: "Passes"},
+		{run: "Passes|Fails", first: "Passes Fails", second: "Fails"},
+		{run: "Passes|Lacks", first: "Passes Lacks", second: "Lacks"},
+		{run: "Passes|Leaks", first: "Leaks Passes", second: "Leaks Passes"},
+		{run: "Passes|Fails|Buried", skip: "Buried", wanted: "Fails|Buried|Long", first: "Fails", second: "Fails"},
+	} {
+		for _, plain := range []bool{false, true} {
+			record := filepath.Join(t.TempDir(), "passed")
+			for _, want := range []string{c.first, c.second} {
+				argv := []string{pick, record, "env", program, "-test.run=" + c.run, "-test.skip=" + c.skip}
+				cmd := exec.Command(test2json, slices.Concat([]string{"-p", "p"}, argv, []string{"-test.v"})...)
+				if plain { // as in a virtual machine
+					const guest = `echo '{"Action":"start","Package":"p"}'
+						"$0" "$@" -test.v || echo '{"Action":"fail","Package":"p"}'`
+					cmd = exec.Command("sh", append([]string{"-c", guest}, argv...)...)
+				}
+				cmd.Env = append(os.Environ(), "SWARMNET_PACKAGE=p", "SWARMNET_RUN="+c.wanted)
+				in, _ := cmd.CombinedOutput() // some of the tests fail
+				err := run(bytes.NewReader(in), io.Discard, options{strict: true, passed: record})
+				var ran []string
+				for _, m := range started.FindAllSubmatch(in, -1) {
+					ran = append(ran, string(m[1]))
+				}
+				if strings.Join(ran, " ") != want || (err == nil) != (c.second == "") {
+					t.Errorf("%+v, plain %t: %v ran, want %s; %v\n%s", c, plain, ran, want, err, in)
+				}
+			}
 		}
 	}
 }

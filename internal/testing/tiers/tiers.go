@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -18,19 +19,42 @@ import (
 type tier string
 
 const (
-	quick tier = "quick"
-	long  tier = "long"
-	slow  tier = "slow"
+	quick          tier = "quick"
+	long           tier = "long"
+	slow           tier = "slow"
+	longContainers tier = "long-containers"
+	slowContainers tier = "slow-containers"
+	containerd2    tier = "containerd2"
+	raced          tier = "raced"
 )
 
 // markers are the functions by which a test names its tier.
-var markers = map[string]tier{"long": long, "slow": slow, "alsoSlow": slow}
+var markers = map[string]tier{
+	"long":           long,
+	"slow":           slow,
+	"slowAlone":      slow,
+	"alsoSlow":       slow,
+	"longContainers": longContainers,
+	"slowContainers": slowContainers,
+}
+
+// repeaters are the functions by which a test names a tier that runs it again.
+var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": raced}
+
+// mayAskShort are the only functions that may call testing.Short.
+var mayAskShort = []string{"leaveTo", "alsoSlow", "needContainers"}
 
 type test struct {
 	name    string
+	file    string
 	tier    tier
+	again   []tier
 	seconds int // of a slow test
 }
+
+func (t test) in(which tier) bool { return t.tier == which || slices.Contains(t.again, which) }
+
+func (t test) changed(files []string) bool { return slices.Contains(files, "e2e/"+t.file) }
 
 // read returns the tests of a package. It fails if -short could skip a test that no other target runs.
 func read(dir fs.FS) ([]test, error) {
@@ -50,8 +74,7 @@ func read(dir fs.FS) ([]test, error) {
 		}
 		for _, decl := range file.Decls {
 			f, ok := decl.(*ast.FuncDecl)
-			// needContainers checks by itself that a target selects the test's name.
-			if !ok || markers[f.Name.Name] != "" || f.Name.Name == "needContainers" {
+			if !ok || slices.Contains(mayAskShort, f.Name.Name) {
 				continue
 			}
 			t, err := classify(f)
@@ -59,6 +82,7 @@ func read(dir fs.FS) ([]test, error) {
 				return nil, fmt.Errorf("%s: %s: %w", name, t.name, err)
 			}
 			if strings.HasPrefix(t.name, "Test") {
+				t.file = name
 				tests = append(tests, t)
 			}
 		}
@@ -77,16 +101,20 @@ func classify(f *ast.FuncDecl) (test, error) {
 		switch {
 		case called == "testing.Short":
 			return t, errors.New("no target runs what testing.Short leaves out: call long, slow or alsoSlow")
-		case markers[called] == "":
+		case markers[called] == "" && repeaters[called] == "":
 			continue
 		case !strings.HasPrefix(t.name, "Test"):
 			return t, fmt.Errorf("no target runs the callers of this helper: call %s in each test", called)
+		case repeaters[called] != "":
+			t.again = append(t.again, repeaters[called])
+			continue
 		case t.tier != quick:
 			return t, errors.New("a test names its tier once")
 		}
 		t.tier = markers[called]
 		if t.tier == slow {
-			seconds, err := strconv.Atoi(types.ExprString(call.Args[len(call.Args)-1]))
+			argument := call.Args[min(1, len(call.Args)-1)] // it follows t, which alsoSlow lacks
+			seconds, err := strconv.Atoi(types.ExprString(argument))
 			if err != nil {
 				return t, errors.New("the seconds of a slow test must be a literal number")
 			}
@@ -112,4 +140,26 @@ func sample(tests []test, seed string, seconds int) (names []string) {
 		}
 	}
 	return names
+}
+
+// touched returns the tests of changed files that `make test` does not run, as far as they fit into seconds in the way
+// of a sample. It also returns the others, by tier.
+func touched(tests []test, files []string, seconds int) (names []string, leftOut map[tier][]string) {
+	const longSeconds = 20
+	leftOut = map[tier][]string{}
+	left := seconds
+	for _, t := range tests {
+		if t.tier == quick || !t.changed(files) {
+			continue
+		}
+		takes := cmp.Or(t.seconds, longSeconds)
+		fits := takes <= min(left, seconds/2)
+		if !fits || t.tier == slowContainers {
+			leftOut[t.tier] = append(leftOut[t.tier], t.name)
+			continue
+		}
+		names = append(names, t.name)
+		left -= takes
+	}
+	return names, leftOut
 }

@@ -19,8 +19,12 @@ func TestEveryTestOfALabHasATarget(t *testing.T) {
 
 func TestRead(t *testing.T) {
 	for source, want := range map[string]string{
-		"func TestA() {}; func TestB() { long(t) }":                        "[{TestA quick 0} {TestB long 0}] <nil>",
-		"func TestA() { slow(t, 7) }; func TestB() { if alsoSlow(9) { } }": "[{TestA slow 7} {TestB slow 9}] <nil>",
+		"func TestA() {}":                                 "quick [] 0}] <nil>",
+		"func TestA() { long(t) }":                        "long [] 0}] <nil>",
+		"func TestA() { slow(t, 7) }":                     "slow [] 7}] <nil>",
+		"func TestA() { slowAlone(t, 8, `why`) }":         "slow [] 8}] <nil>",
+		"func TestA() { if alsoSlow(9) { } }":             "slow [] 9}] <nil>",
+		"func TestA() { longContainers(t); alsoRaced() }": "[{TestA a_test.go long-containers [raced] 0}] <nil>",
 
 		"func TestA() { faults(t) }; func faults() { long(t) }": "faults: no target runs",
 		"func TestA() { if testing.Short() { t.Skip() } }":      "TestA: no target runs",
@@ -35,9 +39,9 @@ func TestRead(t *testing.T) {
 }
 
 func TestSamplesFitTheirTimeAndReachAllTests(t *testing.T) {
-	tests := []test{{"long", long, 0}, {"endless", slow, 51}}
+	tests := []test{{name: "long", tier: long}, {name: "endless", tier: slow, seconds: 51}}
 	for i := range 20 {
-		tests = append(tests, test{fmt.Sprint(i), slow, 30})
+		tests = append(tests, test{name: fmt.Sprint(i), tier: slow, seconds: 30})
 	}
 	seen := map[string]bool{}
 	for seed := range 100 {
@@ -51,5 +55,20 @@ func TestSamplesFitTheirTimeAndReachAllTests(t *testing.T) {
 	}
 	if len(seen) != 20 || seen["long"] || seen["endless"] {
 		t.Errorf("the samples have %v", seen)
+	}
+}
+
+func TestTouchedTestsFitTheirTime(t *testing.T) {
+	names, leftOut := touched([]test{
+		{name: "quick", file: "a", tier: quick},
+		{name: "unchanged", file: "b", tier: long},
+		{name: "endless", file: "a", tier: slow, seconds: 51},
+		{name: "database", file: "a", tier: slowContainers},
+		{name: "first", file: "a", tier: slow, seconds: 50},
+		{name: "second", file: "a", tier: long},
+		{name: "late", file: "a", tier: slow, seconds: 50},
+	}, []string{"e2e/a", "b"}, 100)
+	if got := fmt.Sprint(names, leftOut); got != "[first second] map[slow:[endless late] slow-containers:[database]]" {
+		t.Error(got)
 	}
 }

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// step is a slow target of `make test-full`. `make test-changed` runs it after a change to one of its areas, or to a
+// file with a test of its tier.
+type step struct {
+	target string
+	areas  []area
+	tier   tier
+}
+
+// area is a part of the repository. Its patterns are those of path.Match, and a folder stands for all below it.
+type area struct{ name, patterns string }
+
+var (
+	anyCode = area{"code", "*"}
+
+	kernelCode = area{"kernel code", `ingress overlay */kernel internal/*/kernel agent/sandbox agent/kernelwatch
+		agent/balancer.go agent/*kernel*.go internal/nl internal/nft internal/netns internal/cgroup internal/redirect
+		internal/testing/kerneltest`}
+	machine = area{"the virtual machine's tests", `e2e/vm e2e/debian.sh e2e/apparmor_test.go e2e/fastpath_test.go
+		e2e/ipvs_test.go e2e/limits_test.go`}
+	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/docgen internal/keeper
+		*/reset.go */shutdown.go daemon/notify.go`}
+	executors = area{"executors", "agent/executor tools/containerd"}
+	volumes   = area{"volumes", `volume.go slot.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
+		manager/state/*slot*.go manager/internal/homes internal/inventory internal/volumetar agent/lease.go
+		agent/internal/resume agent/runner agent/task`}
+	planners   = area{"planners", "manager/orchestrator manager/scheduler manager/allocator manager/planner"}
+	engines    = area{"Docker's side", "internal/docker engine internal/netavark internal/adoption examples"}
+	reader     = area{"the Compose reader", "internal/docker/compose internal/testing/composetest internal/textfile"}
+	transports = area{"transports", "manager/raftnode gossip/member internal/relay"}
+	tooling    = area{"the build", "Makefile .ci internal/testing/needs lab/demo"}
+)
+
+var steps = []step{
+	{target: "e2e-slow", areas: []area{anyCode}},
+	{target: "test-seeds", areas: []area{anyCode}},
+	{target: "planted", areas: []area{anyCode}}, // it takes only the bugs of changed packages
+	{target: "e2e-databases", areas: []area{volumes, planners, executors, engines}, tier: slowContainers},
+	{target: "e2e-containerd2", areas: []area{executors}, tier: containerd2},
+	{target: "test-oracles", areas: []area{reader}},
+	{target: "test-race-full", areas: []area{kernelCode, transports}},
+	{target: "e2e-vm-long", areas: []area{kernelCode, machine}},
+	{target: "e2e-vm-datapath", areas: []area{kernelCode, machine}},
+	{target: "e2e-kernels", areas: []area{kernelCode, machine, executors}},
+	{target: "test-deploy", areas: []area{packaging}},
+	{target: "e2e-hosts", areas: []area{packaging}},
+	{target: "e2e-hosts-vm", areas: []area{packaging}},
+	{target: "e2e-kind", areas: []area{packaging}},
+	{target: "test-fresh", areas: []area{tooling}},
+}
+
+// selected reports whether a change to the files can break the step, and why.
+func (s step) selected(files []string, tests []test) (runs bool, why string) {
+	var names []string
+	for _, a := range s.areas {
+		if i := slices.IndexFunc(files, a.has); i >= 0 {
+			return true, files[i] + " has changed"
+		}
+		names = append(names, a.name)
+	}
+	for _, t := range tests {
+		if t.in(s.tier) && t.changed(files) {
+			return true, "e2e/" + t.file + " has changed"
+		}
+	}
+	return false, "no change to " + strings.Join(names, ", ")
+}
+
+func (a area) has(file string) bool {
+	for ; file != "." && file != "/" && file != ""; file = path.Dir(file) {
+		for pattern := range strings.FieldsSeq(a.patterns) {
+			if matches, _ := path.Match(pattern, file); matches { // a test checks the patterns
+				return true
+			}
+		}
+	}
+	return false
+}
