@@ -26,6 +26,9 @@ RACETEST   = CGO_ENABLED=$(if $(RACE),1,0) GORACE=atexit_sleep_ms=0 $(TEST) $(RA
 CHECK      = $(GO) run ./internal/testing/report $(if $(STRICT),-strict) $(if $(PASSED),-passed $(PASSED)) \
   $(if $(LIST),-extra $(LIST) $(if $(PICK),-partial))
 REPORT     = -json | $(CHECK)
+# THEN and LAST end commands that share a report, so that a failed one does not hide the next.
+THEN       = -json || failed=1;
+LAST       = -json && [[ ! $$failed ]]
 BIN       := $(CURDIR)/bin
 TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
@@ -135,8 +138,8 @@ SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./a
 test-simulation: ## the first eighty seeds of the simulation, and its cluster of twenty nodes
 	$(TEST) -run "CutAndHeal|Safe|LargeCluster" -skip /others ./internal/testing/simulation $(REPORT)
 test-seeds: ## the simulations and random sequences, with new seeds
-	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 -json && \
-	  $(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/{changes,outbound} ./manager/raftnode -json; } | $(CHECK)
+	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 $(THEN) \
+	  $(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/{changes,outbound} ./manager/raftnode $(LAST); } | $(CHECK)
 
 # A thousand simulated nodes need an hour and 20 GiB of memory. NODES=250 needs 3 GiB.
 NODES ?= 1000
@@ -160,12 +163,12 @@ ARITHMETIC := ExternalRoots|AllNodesAvoidADeadDataPathInTime
 race-packages:
 	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(CONCURRENT) >/dev/null
 test-race: ## quick unit tests with the race detector
-	{ $(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) -json && \
-	  $(RACETEST) $(MANY) -short -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) -json; } | $(CHECK)
+	{ $(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(THEN) \
+	  $(RACETEST) $(MANY) -short -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) $(LAST); } | $(CHECK)
 test-race-full: $(BIN)/nsexec ## all unit and kernel tests with the race detector
-	$(EXPLORE) { $(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) -json && \
-	  $(RACETEST) $(MANY) -timeout 1h -skip '^TestKernel' $(RACED) -json && \
-	  SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) -json; } | $(CHECK)
+	$(EXPLORE) { $(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(THEN) \
+	  $(RACETEST) $(MANY) -timeout 1h -skip '^TestKernel' $(RACED) $(THEN) \
+	  SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) $(LAST); } | $(CHECK)
 
 # Labs whose daemons and commands have the race detector. It writes each race to a file, which fails the target.
 race-program:
