@@ -7,7 +7,7 @@ import pb "go.etcd.io/raft/v3/raftpb"
 // possibly this member.
 type addrs struct {
 	joined    map[uint64]Peer          // from the leader when this node joined, for members that are not in the table
-	found     map[uint64]foundAddr     // by Found: addresses from users and agents
+	found     map[uint64]foundAddr     // by Found: addresses from users, agents and other members
 	announced map[uint64]announcedAddr // by Learn: addresses that members announced themselves
 }
 
@@ -123,16 +123,21 @@ func (n *Node) Learn(p Peer) {
 // holds until a message is lost there, so callers repeat it. Found reports whether the node is another member.
 func (n *Node) Found(nodeID, addr string) (member bool) {
 	_ = n.with(func(c *core) error {
-		for _, m := range c.members.byID {
-			if m.NodeID == nodeID && m.ID != c.cfg.ID {
-				c.addrs.found[m.ID] = foundAddr{Peer: Peer{ID: m.ID, NodeID: nodeID, Addr: addr}}
-				if s, ok := c.addrs.announced[m.ID]; ok && s.Addr != addr && !c.active(m.ID) {
-					delete(c.addrs.announced, m.ID) // the member has moved since it announced that one
-				}
-				member = true
-			}
-		}
+		member = c.foundAt(nodeID, addr)
 		return nil
 	})
+	return member
+}
+
+func (c *core) foundAt(nodeID, addr string) (member bool) {
+	for _, m := range c.members.byID {
+		if m.NodeID == nodeID && m.ID != c.cfg.ID {
+			c.addrs.found[m.ID] = foundAddr{Peer: Peer{ID: m.ID, NodeID: nodeID, Addr: addr}}
+			if s, ok := c.addrs.announced[m.ID]; ok && s.Addr != addr && !c.active(m.ID) {
+				delete(c.addrs.announced, m.ID) // the member has moved since it announced that one
+			}
+			member = true
+		}
+	}
 	return member
 }

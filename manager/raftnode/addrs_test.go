@@ -84,6 +84,22 @@ func TestNewAddressesOfAllAtOnce(t *testing.T) {
 	g.wantAddrs(t)
 }
 
+// The only member that all others reach has missed an entry, so it cannot lead. They find each other through it.
+func TestNewAddressesOfAllButOneThatIsBehind(t *testing.T) {
+	g := newGroup(t)
+	g.grow(5)
+	g.crash(5, nil)
+	g.propose(1, "x")
+	g.tick(5)
+	g.move(t, 1, 2, 3, 4)
+	if err := g.start(5, false); err != nil {
+		t.Fatal(err)
+	}
+	g.awaitLeader()
+	g.tick(200)
+	g.wantAddrs(t)
+}
+
 // TestNewAddressOfALearner restarts a new member with another address before it has the log. It sends nothing by
 // itself, so the leader must be told where it is.
 func TestNewAddressOfALearner(t *testing.T) {

@@ -206,6 +206,9 @@ func (c *core) step(m *pb.Message) error {
 		c.proposals.forward(m.GetEntries())
 		return nil
 	}
+	if err := c.takeIntroductions(m); err != nil {
+		return err
+	}
 	c.recordLeaderTick(m)
 	err := c.raw.Step(m)
 	if errors.Is(err, raft.ErrProposalDropped) || errors.Is(err, raft.ErrStepPeerNotFound) {

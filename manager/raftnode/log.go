@@ -148,6 +148,9 @@ func (n *Node) deliver(responses []*pb.Message) error {
 					return err
 				}
 			} else if to, ok := c.recipient(r.GetTo()); ok {
+				if err := c.introduce(r); err != nil {
+					return err
+				}
 				out = append(out, parcel{to, r})
 			}
 		}

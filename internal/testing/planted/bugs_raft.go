@@ -16,6 +16,12 @@ func raftBugs() []Bug {
 		Test: Test{"daemon", "TestPromotionWhileTheManagerStops"},
 		Why:  "A node that is promoted while its manager stops renews its certificate for ever, and never joins.",
 	}, {
+		Name: "raft-moved-members-stay-apart", File: dir + "/introduce.go",
+		Old:  "if !c.active(m.GetRaftId()) {",
+		New:  "if c.active(m.GetRaftId()) {",
+		Test: Test{dir, "TestNewAddressesOfAllButOne"},
+		Why:  "Managers with new addresses elect no leader if they all reach only one whose log is behind.",
+	}, {
 		Name: "raft-acknowledge-before-durable", File: dir + "/log.go",
 		Old:  "n.wal.Append(b, n.mustSync(b))",
 		New:  "n.wal.Append(b, false)",
