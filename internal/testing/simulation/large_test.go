@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 var size = flag.Int("nodes", 20, "the size of the large cluster")
@@ -18,7 +20,7 @@ func TestLargeCluster(t *testing.T) {
 		t.Skip("long: make test-simulation runs it")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(min(max(80, 80000 / *size), 400))) // a thousand nodes keep 11 GiB
-	l := newLarge(*first, *size)
+	l := newLarge(seeds.First(t), *size)
 	for _, c := range []struct {
 		name        string
 		play        func() scene
