@@ -37,6 +37,7 @@ type core struct {
 	writes     writes
 	reads      reads
 	audits     audits
+	withheld   withheld
 	calls      []*pb.Message // of callVoters, until ready returns them
 }
 
@@ -55,8 +56,9 @@ func newCore(cfg *Config, s *storage, m members) (*core, error) {
 		addrs: newAddrs(cfg.Peers), heard: map[uint64]uint64{},
 		applied: s.snap.Index, appliedAt: s.snap.Term,
 		proposals: newProposals(), reads: newReads(cfg.ID),
-		removed: m.removed[cfg.ID],
-		audits:  newAudits(cfg.StateMachine, s.hard.GetCommit()),
+		removed:  m.removed[cfg.ID],
+		withheld: withheld{stored: s.hard.GetCommit()},
+		audits:   newAudits(cfg.StateMachine, s.hard.GetCommit()),
 	}
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID:                       cfg.ID,
@@ -150,7 +152,9 @@ func (c *core) ready() output {
 		case raft.LocalApplyThread:
 			out.applies = append(out.applies, m)
 		default:
-			out.msgs = append(out.msgs, m)
+			if !c.withhold(m) {
+				out.msgs = append(out.msgs, m)
+			}
 		}
 	}
 	if !c.isLeader && c.leftBehind() {

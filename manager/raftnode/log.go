@@ -129,11 +129,11 @@ func (n *Node) appended(m *pb.Message) error {
 	if err := n.storage.append(m.GetEntries()); err != nil {
 		return fmt.Errorf("raftnode: %w", err)
 	}
-	return n.deliver(m.GetResponses())
+	return n.deliver(m)
 }
 
-// deliver sends responses that waited for the log, to this node's raft or to other members.
-func (n *Node) deliver(responses []*pb.Message) error {
+// deliver sends the messages that waited for a write, to this node's raft or to other members.
+func (n *Node) deliver(written *pb.Message) error {
 	type parcel struct {
 		to  Peer
 		msg *pb.Message
@@ -141,7 +141,7 @@ func (n *Node) deliver(responses []*pb.Message) error {
 	var out []parcel
 	err := n.with(func(c *core) error {
 		c.endWrite()
-		for _, r := range responses {
+		for _, r := range append(c.commitStored(written.GetCommit()), written.GetResponses()...) {
 			if r.GetTo() == c.cfg.ID {
 				// A leader that removed itself is no longer in its own list of members.
 				if err := c.raw.Step(r); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) {

@@ -22,6 +22,12 @@ func raftBugs() []Bug {
 		Test: Test{dir, "TestNewAddressesOfAllButOne"},
 		Why:  "Managers with new addresses elect no leader if they all reach only one whose log is behind.",
 	}, {
+		Name: "raft-removal-told-before-stored", File: dir + "/withhold.go",
+		Old:  "c.members.voters() > 2",
+		New:  "c.members.voters() > 1",
+		Test: Test{dir, "TestOneOfTwoStays"},
+		Why:  "The last manager never leads again if it crashes while the other one is demoted.",
+	}, {
 		Name: "raft-acknowledge-before-durable", File: dir + "/log.go",
 		Old:  "n.wal.Append(b, n.mustSync(b))",
 		New:  "n.wal.Append(b, false)",
