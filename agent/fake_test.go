@@ -201,7 +201,9 @@ func (f fakeExecutor) set(id swarmnet.TaskID, what string, change func(*executor
 }
 func (f fakeExecutor) Start(_ context.Context, s executor.Spec) error {
 	f.do("", func() { f.started = s })
-	f.set(s.ID, "start "+string(s.ID), func(st *executor.Status) { st.Phase, st.StartedAt, st.Run = executor.Running, time.Now(), s.Run })
+	f.set(s.ID, "start "+string(s.ID), func(st *executor.Status) {
+		*st = executor.Status{ID: s.ID, Phase: executor.Running, StartedAt: time.Now(), Run: s.Run}
+	})
 	return nil
 }
 func (f fakeExecutor) Stop(id swarmnet.TaskID, _ string, _ time.Duration) error {
