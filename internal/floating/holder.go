@@ -39,6 +39,7 @@ type holder struct {
 	offering     bool
 	offerTo      swarmnet.NodeID
 	offeredSince time.Time // since when the node wants to get rid of the address
+	askedAt      time.Time // of the last Ask of a candidate
 	releaseAt    time.Time // set once the offer is taken
 }
 
@@ -56,6 +57,8 @@ func (e *Election) hearAsHolder(now time.Time, in *Input, f Frame) {
 	switch f.Kind {
 	case Dismiss:
 		e.yield(now, in)
+	case Ask:
+		h.askedAt = now
 	case Witness:
 		for _, c := range h.claimants {
 			if c.mac == f.From {
@@ -186,12 +189,19 @@ func (e *Election) beat(now time.Time, in *Input) (renew bool) {
 // probeAsHolder repeats the heartbeat by ARP or NDP, and announces the address if that is due.
 func (e *Election) probeAsHolder(now time.Time, in *Input) {
 	h := e.held
-	if !in.Budget.Spend(now, 1, routine) {
+	// A rival keeps the taker of an offer asking. Those probes must not crowd out the one that finds the rival, nor
+	// announcements its dismissal.
+	contended := h.offering && now.Sub(h.askedAt) < silence
+	share := routine
+	if contended && !now.Before(h.probeAt) {
+		share = urgent
+	}
+	if !in.Budget.Spend(now, 1, share) {
 		return
 	}
 	e.emit(in, h.beat)
 	h.probeAt = now.Add(in.pace())
-	if h.owes && in.Budget.Spend(now, 1, urgent) {
+	if h.owes && !contended && in.Budget.Spend(now, 1, urgent) {
 		e.emitEach(in, Frame{Kind: Announce})
 		h.owes = false
 	}

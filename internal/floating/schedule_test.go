@@ -17,7 +17,8 @@ func TestSchedules(t *testing.T) {
 		count = 30
 	}
 	var none, two time.Duration
-	for _, seed := range seeds.Take(t, count) {
+	rivalDuringMove := []uint64{835967593, 835968028} // a former holder without a daemon returns during an offer
+	for _, seed := range append(seeds.Take(t, count), rivalDuringMove...) {
 		w := newWorld(t, seed, 2+int(seed%5))
 		w.noManager = seed%3 == 0
 		if seed%4 == 0 {
