@@ -37,10 +37,10 @@ func (r *reader) readBase(k key, from *node) *node {
 	if r.top == nil {
 		return nil
 	}
-	services, at := r.entry(r.top, "services", at)
-	y, at := r.entry(services, name, at)
+	service, found := r.servicesOf(r.top, at)[name]
+	y := position{r.top.file, int(service.offset)}
 	switch {
-	case y == nil:
+	case !found:
 		r.refuse(from.Place, "%s has no service %q", at.File, name)
 		return nil
 	case slices.Contains(extending, y) || len(extending) > maxNesting:
@@ -48,7 +48,7 @@ func (r *reader) readBase(k key, from *node) *node {
 		return nil
 	}
 	r.extending = append(extending, y)
-	base := r.read(k, y, at)
+	base := r.read(k, y.unpack(), Place{at.File, int(service.line), "services." + name})
 	paths := slices.Clone(base.get("label_file").all())
 	for _, f := range base.get("env_file").all() {
 		paths = append(paths, f.get("path"))
@@ -62,7 +62,7 @@ func (r *reader) readBase(k key, from *node) *node {
 }
 
 // parseBase returns the top mapping of a file that extends names, or nil.
-func (r *reader) parseBase(path string, at Place) *yaml.Node {
+func (r *reader) parseBase(path string, at Place) *element {
 	if top, ok := r.bases[path]; ok {
 		return top
 	}
@@ -88,14 +88,35 @@ func readAtMost(path string, limit int) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, int64(limit)))
 }
 
-// entry returns the value of a key and its place, or nil.
-func (r *reader) entry(y *yaml.Node, name string, at Place) (*yaml.Node, Place) {
-	if y != nil && y.Kind == yaml.MappingNode {
-		for _, e := range r.entries(y, at, 0) {
-			if e.name == name {
-				return e.value, at.child(name, e.line)
-			}
+// serviceIndex locates the services of a file by their names.
+type serviceIndex map[string]serviceLocation
+
+type serviceLocation struct{ line, offset int32 }
+
+// servicesOf returns the services of a file. It lists them only once, however many others extend them.
+func (r *reader) servicesOf(top *element, at Place) serviceIndex {
+	if index, listed := r.indexes[top.position]; listed {
+		return index
+	}
+	index := serviceIndex{}
+	for _, section := range r.uncountedEntries(top, at) {
+		if section.name != "services" {
+			continue
+		}
+		for _, e := range r.uncountedEntries(section.value, at.child(section.name, section.line)) {
+			index[e.name] = serviceLocation{int32(e.line), int32(e.value.offset)}
 		}
 	}
-	return nil, at
+	r.indexes[top.position] = index
+	return index
+}
+
+// uncountedEntries is entries for a mapping that is only searched. Its own keys are not values of the stack, and the
+// size of the file limits them. Keys from << still count, because aliases can multiply them.
+func (r *reader) uncountedEntries(y *element, at Place) []entry {
+	if y.Kind != yaml.MappingNode || r.closed {
+		return nil
+	}
+	r.values -= y.size / 2
+	return r.entries(y, at, 0)
 }

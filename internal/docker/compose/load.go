@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/netip"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 
@@ -63,16 +64,18 @@ type reader struct {
 	report
 	vars         map[string]variable              // of EnvFiles
 	scope        func(name string) (string, bool) // the variables of the text that is being read
-	top          *yaml.Node                       // of the file that is being read
-	bases        map[string]*yaml.Node            // the files that extends has named, by path
-	extending    []*yaml.Node                     // the services that are being read for extends
+	top          *element                         // of the file that is being read
+	bases        map[string]*element              // the files that extends has named, by path
+	indexes      map[position]serviceIndex        // of the files in which extends has looked, by their top
+	extending    []position                       // the services that are being read for extends
 	unset        map[string]bool                  // variables of which a warning has told
 	values, text int                              // used so far
 }
 
 // Load reads and merges files. A later file overrides an earlier one. The error is of type Problems.
 func Load(files []Source, o Options) (*Document, error) {
-	r := &reader{Options: o, vars: map[string]variable{}, unset: map[string]bool{}, bases: map[string]*yaml.Node{}}
+	r := &reader{Options: o, vars: map[string]variable{}, unset: map[string]bool{}, bases: map[string]*element{}}
+	r.indexes = map[position]serviceIndex{}
 	r.scope = r.lookup
 	for _, name := range o.EnvFiles {
 		r.readDotEnv(name)
@@ -113,7 +116,18 @@ func (r *reader) eachService(root *node, finish func(service *node)) {
 func (d *Document) Warnings() []Problem { return sorted(d.r.warnings) }
 
 // parse returns the top mapping of a file, or nil.
-func (r *reader) parse(f Source) *yaml.Node {
+func (r *reader) parse(f Source) *element {
+	if len(f.Data) > MaxFileSize/4 {
+		defer runtime.GC() // otherwise the tree of the next file may be built before this one is freed
+	}
+	tree := r.parseTree(f)
+	if tree == nil {
+		return nil
+	}
+	return pack(tree)
+}
+
+func (r *reader) parseTree(f Source) *yaml.Node {
 	whole := Place{File: f.Name}
 	if len(f.Data) > MaxFileSize {
 		r.refuse(whole, "it is larger than %d MiB: split the stack", MaxFileSize>>20)
@@ -133,7 +147,7 @@ func (r *reader) parse(f Source) *yaml.Node {
 		case err != nil:
 			r.refuseSyntax(whole, text, err)
 			return nil
-		case len(doc.Content) == 0 || isNull(doc.Content[0]):
+		case len(doc.Content) == 0 || isNullTree(doc.Content[0]):
 		case top != nil:
 			r.refuse(Place{File: f.Name, Line: doc.Line}, "a second document begins: give it a file of its own")
 			return nil
@@ -142,6 +156,8 @@ func (r *reader) parse(f Source) *yaml.Node {
 		}
 	}
 }
+
+func isNullTree(y *yaml.Node) bool { return isNull(&element{Kind: y.Kind, Tag: y.Tag}) }
 
 // refuseSyntax reports an error of the parser. The cause may be beside the line that it names.
 func (r *reader) refuseSyntax(at Place, text string, err error) {

@@ -12,7 +12,7 @@ import (
 
 // read converts the value of a key to its long form. It returns nil if the value is absent or refused. The table of
 // keys bounds the depth, so aliases are followed without a copy, and those in unused extensions cost nothing.
-func (r *reader) read(k key, y *yaml.Node, at Place) *node {
+func (r *reader) read(k key, y *element, at Place) *node {
 	if y = target(y); !r.spend(at, 1, len(at.Key)) {
 		return nil
 	}
@@ -46,16 +46,9 @@ func (r *reader) read(k key, y *yaml.Node, at Place) *node {
 	return n
 }
 
-func target(y *yaml.Node) *yaml.Node {
-	if y.Kind == yaml.AliasNode {
-		return y.Alias
-	}
-	return y
-}
+func isNull(y *element) bool { return y.Kind == yaml.ScalarNode && y.Tag == "!!null" }
 
-func isNull(y *yaml.Node) bool { return y.Kind == yaml.ScalarNode && y.Tag == "!!null" }
-
-func (r *reader) refuseShape(y *yaml.Node, at Place, wanted string) {
+func (r *reader) refuseShape(y *element, at Place, wanted string) {
 	found := map[yaml.Kind]string{yaml.ScalarNode: "a text", yaml.SequenceNode: "a list", yaml.MappingNode: "a mapping"}
 	hint := ""
 	switch {
@@ -67,7 +60,7 @@ func (r *reader) refuseShape(y *yaml.Node, at Place, wanted string) {
 	r.refuse(at, "expected %s, not %s%s", wanted, found[y.Kind], hint)
 }
 
-func (r *reader) readText(y *yaml.Node, at Place) *node {
+func (r *reader) readText(y *element, at Place) *node {
 	if y = target(y); y.Kind != yaml.ScalarNode || isNull(y) {
 		r.refuseShape(y, at, "a text")
 		return nil
@@ -89,18 +82,16 @@ func (r *reader) readText(y *yaml.Node, at Place) *node {
 }
 
 // readList reads a list of texts or of objects. A text in place of the list is its short form, or its only item.
-func (r *reader) readList(k key, y *yaml.Node, at Place) *node {
-	n, items := &node{Place: at, kind: list}, y.Content
+func (r *reader) readList(k key, y *element, at Place) *node {
+	n := &node{Place: at, kind: list}
 	switch {
 	case y.Kind == yaml.MappingNode:
 		r.refuseShape(y, at, "a list")
 		return nil
 	case y.Kind == yaml.ScalarNode && k.shape == texts && k.short != nil:
 		return r.readShort(k, y, at)
-	case y.Kind == yaml.ScalarNode:
-		items = []*yaml.Node{y}
 	}
-	for i, y := range items {
+	for i, y := range y.items() {
 		var item *node
 		if at := at.item(i, y.Line); k.shape == texts {
 			item = r.readText(y, at)
@@ -118,7 +109,7 @@ func (r *reader) readList(k key, y *yaml.Node, at Place) *node {
 	return n
 }
 
-func (r *reader) readShort(k key, y *yaml.Node, at Place) *node {
+func (r *reader) readShort(k key, y *element, at Place) *node {
 	n := r.readText(y, at)
 	if n == nil || r.open(n.text) {
 		return n
@@ -129,7 +120,7 @@ func (r *reader) readShort(k key, y *yaml.Node, at Place) *node {
 	return k.short(r, n)
 }
 
-func (r *reader) readObject(k key, y *yaml.Node, at Place) (n *node) {
+func (r *reader) readObject(k key, y *element, at Place) (n *node) {
 	switch {
 	case y.Kind == yaml.ScalarNode && k.short != nil:
 		n = r.readShort(k, y, at)
@@ -144,7 +135,7 @@ func (r *reader) readObject(k key, y *yaml.Node, at Place) (n *node) {
 	return n
 }
 
-func (r *reader) readKeys(k key, y *yaml.Node, at Place) *node {
+func (r *reader) readKeys(k key, y *element, at Place) *node {
 	n := newMapping(at)
 	for _, e := range r.entries(y, at, 0) {
 		at := at.child(e.name, e.line)
@@ -167,9 +158,9 @@ func (r *reader) readKeys(k key, y *yaml.Node, at Place) *node {
 }
 
 // asksNothing reports whether a value is empty or false.
-func asksNothing(y *yaml.Node) bool {
+func asksNothing(y *element) bool {
 	y = target(y)
-	return isNull(y) || y.Kind != yaml.ScalarNode && len(y.Content) == 0 || y.Tag == "!!bool" && y.Value == "false"
+	return isNull(y) || y.Kind != yaml.ScalarNode && y.size == 0 || y.Tag == "!!bool" && y.Value == "false"
 }
 
 func (k key) suggest(name string) string {
@@ -192,7 +183,7 @@ func (k key) suggest(name string) string {
 }
 
 // readNamed reads objects under names of the user's choice. A list has only the names.
-func (r *reader) readNamed(k key, y *yaml.Node, at Place) *node {
+func (r *reader) readNamed(k key, y *element, at Place) *node {
 	n := newMapping(at)
 	if y.Kind != yaml.MappingNode && k.listed {
 		for _, item := range r.readList(key{shape: texts}, y, at).all() {
@@ -218,7 +209,7 @@ func (r *reader) readNamed(k key, y *yaml.Node, at Place) *node {
 }
 
 // readPairs reads a mapping of texts, or a list of KEY=VALUE. A key without a value gets a null node.
-func (r *reader) readPairs(y *yaml.Node, at Place) *node {
+func (r *reader) readPairs(y *element, at Place) *node {
 	n := newMapping(at)
 	if y.Kind != yaml.MappingNode {
 		for _, item := range r.readList(key{shape: texts}, y, at).all() {
@@ -256,7 +247,7 @@ func (n *node) setPair(at Place, pair string) bool {
 }
 
 // readHosts reads a list of NAME:ADDRESS, or a mapping from names to one or more addresses.
-func (r *reader) readHosts(y *yaml.Node, at Place) *node {
+func (r *reader) readHosts(y *element, at Place) *node {
 	if y.Kind != yaml.MappingNode {
 		return r.readList(key{shape: texts}, y, at)
 	}
@@ -273,29 +264,28 @@ func (r *reader) readHosts(y *yaml.Node, at Place) *node {
 type entry struct {
 	name  string
 	line  int
-	value *yaml.Node
+	value *element
 }
 
 // entries returns the keys of a mapping, and those that it takes from others by <<. The first of equal keys counts.
-func (r *reader) entries(y *yaml.Node, at Place, depth int) (out []entry) {
+func (r *reader) entries(y *element, at Place, depth int) (out []entry) {
 	if depth > maxNesting {
 		r.refuse(at, "<< is nested more than %d deep, or an anchor contains itself", maxNesting)
 		r.values, r.closed = maxValues+1, true
 	}
-	if !r.spend(at, 1+len(y.Content)/2, 0) {
+	if !r.spend(at, 1+y.size/2, 0) {
 		return nil
 	}
 	lines := map[string]int{}
-	var merged []*yaml.Node
-	for pair := range slices.Chunk(y.Content, 2) {
-		name, value := target(pair[0]), target(pair[1])
+	var merged []*element
+	for name, value := range y.pairs() {
 		switch first, twice := lines[name.Value]; {
 		case name.Kind != yaml.ScalarNode:
 			r.refuse(Place{at.File, name.Line, at.Key}, "a key is no text: put a value with {{ in quotes")
-		case name.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
-			merged = append(merged, value.Content...)
 		case name.Tag == "!!merge":
-			merged = append(merged, value)
+			for _, other := range value.items() {
+				merged = append(merged, other)
+			}
 		case twice:
 			r.refuse(at.child(name.Value, name.Line), "the key is in line %d already", first)
 		default:
