@@ -26,13 +26,19 @@ type refusalLimit struct {
 
 // Calls returns the function for rpcauth.Guard.Audit. For a nil Log, it returns nil.
 func (l *Log) Calls() func(rpcauth.Call) {
+	return l.NodeCalls(func(string) string { return "" })
+}
+
+// NodeCalls is Calls for a server with containers. containerName returns the name for a reference, or "". Clients send
+// ids, which say nothing once the container is removed.
+func (l *Log) NodeCalls(containerName func(ref string) string) func(rpcauth.Call) {
 	if l == nil {
 		return nil
 	}
-	return l.addCall
+	return func(c rpcauth.Call) { l.addCall(c, containerName) }
 }
 
-func (l *Log) addCall(c rpcauth.Call) {
+func (l *Log) addCall(c rpcauth.Call, containerName func(ref string) string) {
 	if showsNode(c.Method) || c.Refused() && !l.admitRefusal() {
 		return
 	}
@@ -49,6 +55,7 @@ func (l *Log) addCall(c rpcauth.Call) {
 	if m, ok := c.Request.(proto.Message); ok {
 		summarise(m.ProtoReflect(), r.Request)
 	}
+	summariseFile(c.Request, containerName, r.Request)
 	l.Add(r)
 }
 

@@ -62,9 +62,9 @@ func TestRefusalsAreLimited(t *testing.T) {
 		l := start(config(t), out.Write)
 		for range 2 {
 			for range maxRefusals + 100 {
-				l.addCall(rpcauth.Call{Err: status.Error(codes.Unauthenticated, "no")})
+				l.Calls()(rpcauth.Call{Err: status.Error(codes.Unauthenticated, "no")})
 			}
-			l.addCall(rpcauth.Call{})
+			l.Calls()(rpcauth.Call{})
 			time.Sleep(2 * refusalPeriod)
 		}
 		l.Close()

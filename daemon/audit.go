@@ -29,6 +29,21 @@ func (c Config) openAudit() (*audit.Log, error) {
 	return l, nil
 }
 
+// auditCalls returns rpcauth.Guard.Audit for the servers of the node's API.
+func (d *daemon) auditCalls() func(rpcauth.Call) { return d.audit.NodeCalls(d.containerName) }
+
+// containerName returns the name of a container or task of this node, or "".
+func (d *daemon) containerName(ref string) string {
+	d.mu.Lock()
+	a := d.agent
+	d.mu.Unlock()
+	if a == nil {
+		return ""
+	}
+	sb, _ := (&localServer{d: d}).find(a, ref) // the call itself reports the error
+	return sb.Spec.Name
+}
+
 // auditFindings returns the state of the audit log for doctor.
 func (d *daemon) auditFindings() []doctor.Finding {
 	if d.audit == nil {

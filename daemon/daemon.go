@@ -264,7 +264,7 @@ func (d *daemon) runMembers(ctx context.Context) error {
 
 // localServer returns the server of the local socket.
 func (d *daemon) localServer() *grpc.Server {
-	return d.apiServer(rpcauth.Guard{Rules: rpcauth.API(), Audit: d.audit.Calls()}, grpc.Creds(d.localCreds()))
+	return d.apiServer(rpcauth.Guard{Rules: rpcauth.API(), Audit: d.auditCalls()}, grpc.Creds(d.localCreds()))
 }
 
 // apiServer returns a server of this node's own API and, on a manager, of the cluster's. identify finds the callers.
