@@ -65,7 +65,7 @@ func (m *member) callBack(ctx context.Context, q *pb.CallBackQuestion) error {
 
 // relayedServer returns a server whose calls all have one caller, whatever their headers say.
 func (d *daemon) relayedServer(client ca.Peer, role swarmnet.AdminRole) *grpc.Server {
-	guard := rpcauth.Guard{Rules: rpcauth.API(), Admins: fixedRole(role), Audit: d.audit.Calls(), Veto: d.vetoRelayed}
+	guard := rpcauth.Guard{Rules: rpcauth.API(), Admins: fixedRole(role), Audit: d.auditCalls(), Veto: d.vetoRelayed}
 	identify := grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 		return peer.NewContext(ctx, &peer.Peer{AuthInfo: ca.AuthInfo{Peer: client}}), nil
 	})
@@ -83,27 +83,15 @@ func (r fixedRole) RoleOf(context.Context, ca.Peer) (swarmnet.AdminRole, error) 
 
 func (fixedRole) Changed() <-chan struct{} { return nil }
 
-var (
-	// socketOnly are the methods that would cut their own connection, or that are for programs on the host.
-	socketOnly = []string{
-		pb.Local_Init_FullMethodName, pb.Local_JoinCluster_FullMethodName, pb.Local_Leave_FullMethodName,
-		pb.Local_AdoptSandbox_FullMethodName, pb.Local_ReleaseSandbox_FullMethodName,
-	}
-	// entering are the methods that Config.RemoteExec turns off.
-	entering = []string{
-		pb.Local_Exec_FullMethodName, pb.Local_PrepareExec_FullMethodName, pb.Local_Attach_FullMethodName,
-		pb.Local_CreateSandbox_FullMethodName, pb.Transfer_Dial_FullMethodName,
-		pb.Local_StatFile_FullMethodName, pb.Local_ReadFiles_FullMethodName, pb.Local_WriteFiles_FullMethodName,
-	}
-)
+// socketOnly are the methods that would cut their own connection, or that are for programs on the host.
+var socketOnly = []string{
+	pb.Local_Init_FullMethodName, pb.Local_JoinCluster_FullMethodName, pb.Local_Leave_FullMethodName,
+	pb.Local_AdoptSandbox_FullMethodName, pb.Local_ReleaseSandbox_FullMethodName,
+}
 
 func (d *daemon) vetoRelayed(method string) error {
-	switch {
-	case slices.Contains(socketOnly, method):
+	if slices.Contains(socketOnly, method) {
 		return status.Errorf(codes.PermissionDenied, "node %s accepts this only on its socket", d.cfg.Hostname)
-	case d.cfg.RemoteExec == "off" && slices.Contains(entering, method):
-		return status.Errorf(codes.PermissionDenied,
-			"node %s has the setting remote-exec: off: run the command on that host", d.cfg.Hostname)
 	}
-	return nil
+	return d.vetoRemote(method)
 }

@@ -61,7 +61,7 @@ func (d *daemon) listenDockerAPI(group int) (doors []dockerDoor, err error) {
 
 // serveDockerAPI serves Docker's API until ctx ends. Before the first request it builds nothing, to save memory.
 func (d *daemon) serveDockerAPI(ctx context.Context, doors []dockerDoor) error {
-	inner := &innerAPI{d: d}
+	inner := newInnerAPIs(d)
 	defer inner.close()
 	handler := sync.OnceValue(func() http.Handler { return dockerapi.Handler(ops.Client{Dial: inner.dial}) })
 	g, ctx := errgroup.WithContext(ctx)

@@ -26,17 +26,41 @@ import (
 // that client's rights. The server has no socket, so no other process can name a client.
 type innerAPI struct {
 	d      *daemon
+	veto   func(method string) error // see rpcauth.Guard
 	start  sync.Once
 	server *grpc.Server
 	conn   *grpc.ClientConn
 	err    error
 }
 
+// innerAPIs has one server for the clients of this node's sockets, and one for all others.
+type innerAPIs struct{ local, remote *innerAPI }
+
+func newInnerAPIs(d *daemon) innerAPIs {
+	return innerAPIs{local: &innerAPI{d: d}, remote: &innerAPI{d: d, veto: d.vetoRemote}}
+}
+
+// dial implements ops.Client.Dial for a context of asCaller.
+func (a innerAPIs) dial(ctx context.Context) (grpc.ClientConnInterface, error) {
+	if local, _ := ctx.Value(localCallerKey{}).(bool); local {
+		return a.local.dial()
+	}
+	return a.remote.dial()
+}
+
+func (a innerAPIs) close() {
+	a.local.close()
+	a.remote.close()
+}
+
+type localCallerKey struct{}
+
 const callerHeader = "swarmnet-caller-bin"
 
 // asCaller returns the context for calls of an innerAPI with the rights of p.
 func asCaller(ctx context.Context, p ca.Peer) context.Context {
 	text, _ := json.Marshal(p) // without it, the calls are refused
+	ctx = context.WithValue(ctx, localCallerKey{}, p.Local)
 	return metadata.AppendToOutgoingContext(ctx, callerHeader, string(text))
 }
 
@@ -49,11 +73,11 @@ func withCaller(ctx context.Context, info *tap.Info) (context.Context, error) {
 	return peer.NewContext(ctx, &peer.Peer{Addr: &net.UnixAddr{}, AuthInfo: ca.AuthInfo{Peer: p}}), nil
 }
 
-// dial implements ops.Client.Dial. Its first call starts the server.
-func (a *innerAPI) dial(context.Context) (grpc.ClientConnInterface, error) {
+// dial returns the connection. Its first call starts the server.
+func (a *innerAPI) dial() (grpc.ClientConnInterface, error) {
 	a.start.Do(func() {
 		l := bufconn.Listen(256 << 10)
-		guard := rpcauth.Guard{Rules: rpcauth.API(), Admins: managerAdmins{a.d}, Audit: a.d.audit.Calls()}
+		guard := rpcauth.Guard{Rules: rpcauth.API(), Admins: managerAdmins{a.d}, Audit: a.d.auditCalls(), Veto: a.veto}
 		a.server = a.d.apiServer(guard, grpc.InTapHandle(withCaller))
 		go a.server.Serve(l) //nolint:errcheck // it ends with close
 		a.conn, a.err = grpc.NewClient("passthrough:///inner", grpc.WithTransportCredentials(insecure.NewCredentials()),
