@@ -10,6 +10,9 @@ import (
 // MaxSources is the maximum number of entries in ServiceSpec.AllowFrom.
 const MaxSources = 1000
 
+// LabelAllowFrom stands for ServiceSpec.AllowFrom in Docker's specs and in stack files.
+const LabelAllowFrom = "swarmnet.allow-from"
+
 // Source is an entry of ServiceSpec.AllowFrom. Exactly one field is set. Sources with the same meaning are equal.
 type Source struct {
 	Service string // name in lower case; the service need not exist

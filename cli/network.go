@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 )
 
 func (a *app) networkCmd() *cobra.Command {
@@ -81,6 +82,7 @@ Docker's names of options.`,
 			if err != nil {
 				return err
 			}
+			a.warn(ownlabels.Network.Warnings(s.Labels))
 			a.noteNewNetwork(cmd.Context(), s)
 			fmt.Fprintln(a.stdout, id)
 			return nil

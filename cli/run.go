@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -141,6 +142,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 		}
 	}
 	a.warn(a.ops().VolumeWarnings(ctx, spec.Task))
+	a.warn(ownlabels.Container.Warnings(spec.Task.Labels))
 	cid, err := openCIDFile(f.cidFile)
 	if err != nil {
 		return err

@@ -66,7 +66,7 @@ func serviceSpec(s swarmnet.ServiceSpec) Object {
 	case swarmnet.GlobalJob:
 		mode["GlobalJob"] = true
 	}
-	if s.DrainDelay != 0 || s.HasBalancing() || s.HasEgressPolicy() {
+	if d.Labels != nil {
 		s.Labels = d.Labels
 	}
 	const rollout = "Parallelism Delay FailureAction Monitor Order" // Docker's ratio has only 32 bits

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/signals"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -81,13 +81,13 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 // byLabels applies the labels that swarmnet acts on. old is nil for a new service.
 func byLabels(spec swarmnet.ServiceSpec, old *swarmnet.ServiceSpec, level uint32) (swarmnet.ServiceSpec, error) {
 	was := *cmp.Or(old, &swarmnet.ServiceSpec{})
-	for _, label := range []string{
-		swarmnet.LabelDrainDelay, swarmnet.LabelAffinity, swarmnet.LabelPrefer, swarmnet.LabelBalance,
-		swarmnet.LabelAllowTo,
-	} {
+	for _, label := range ownlabels.Settings() {
+		if label == swarmnet.LabelAllowFrom { // earlier releases accept it, so it only gets a warning
+			continue
+		}
 		if text := spec.Labels[label]; text != "" && text != was.Labels[label] {
-			return spec, fmt.Errorf("label %s is for Docker's clients and stack files: use --%s",
-				label, strings.TrimPrefix(label, "swarmnet."))
+			return spec, fmt.Errorf("label %s is for Docker's clients and stack files: use %s",
+				label, ownlabels.Flag(label))
 		}
 	}
 	if text := spec.Task.Labels[swarmnet.LabelAllowTo]; text != "" && text != was.Task.Labels[swarmnet.LabelAllowTo] {
@@ -138,7 +138,7 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 	}
 	_, _, err = s.write(ctx, state.CreateService{Service: svc}, logins...)
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
-		if now.Spec.Task.LocalVolumes() != nil {
+		if now.Spec.Task.LocalVolumes() != nil || len(ownlabels.OfService(now.Spec)) > 0 {
 			return serviceNow(s.b.View(), now), nil
 		}
 		return wire.ServiceToProto(now), nil
@@ -155,7 +155,7 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 		svc = now
 	}
 	m := serviceToProto(v)(svc)
-	m.Status.Warnings = homes.In(v).Warnings(&svc)
+	m.Status.Warnings = append(homes.In(v).Warnings(&svc), ownlabels.OfService(svc.Spec)...)
 	return m
 }
 
@@ -214,7 +214,20 @@ func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Se
 	if err != nil {
 		return nil, err
 	}
-	return serviceNow(v, svc), nil
+	restored := serviceNow(v, svc)
+	restored.Status.Warnings = append(restored.Status.Warnings, lostPolicies(svc.Spec, restored.GetSpec())...)
+	return restored, nil
+}
+
+// lostPolicies returns a warning for each policy that a rollback has removed.
+func lostPolicies(was swarmnet.ServiceSpec, now *pb.ServiceSpec) (warnings []string) {
+	if was.HasPolicy() && len(now.GetAllowFrom()) == 0 {
+		warnings = append(warnings, "service "+was.Name+" loses its policy, and accepts all clients")
+	}
+	if was.HasEgressPolicy() && len(now.GetAllowTo()) == 0 {
+		warnings = append(warnings, "service "+was.Name+" loses its egress policy, and may connect anywhere")
+	}
+	return warnings
 }
 
 func (s *Server) ListServices(ctx context.Context, req *pb.ListServicesRequest) (*pb.ListServicesResponse, error) {

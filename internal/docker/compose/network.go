@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 )
 
 // Network is a network that services of a stack use. Of an external one, Spec has only the name.
@@ -96,6 +97,9 @@ func (b *builder) usedNetworks() (out []Network) {
 func (b *builder) network(nw *Network, n *node) {
 	s := &nw.Spec
 	s.Driver, s.Labels = swarmnet.DriverOverlay, b.labels(n.get("labels"))
+	if labels := n.get("labels"); labels != nil {
+		b.warnOfLabels(labels.Place, ownlabels.Network, s.Labels)
+	}
 	s.Internal, s.Attachable = b.truth(n.get("internal")), b.truth(n.get("attachable"))
 	s.IPv6, nw.SaysIPv6 = b.truth(n.get("enable_ipv6")), n.get("enable_ipv6") != nil
 	switch d := n.get("driver"); d.str() {

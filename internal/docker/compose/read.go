@@ -140,6 +140,8 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 	for _, e := range r.entries(y, at, 0) {
 		at := at.child(e.name, e.line)
 		switch sub, known := k.find(e.name); {
+		case !known && e.name == "x-swarmnet" && k.name == "deploy":
+			r.warn(at, "ignored: it belongs beside deploy, directly under the service")
 		case !known && strings.HasPrefix(e.name, "x-"):
 		case !known:
 			r.refuse(at, "there is no such key%s", k.suggest(e.name))

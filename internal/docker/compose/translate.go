@@ -36,14 +36,8 @@ func (b *builder) translate(s *Service, ports []port) {
 	b.onNodeNetworks(s)
 	b.beyondDocker(&s.Spec.Task, s.node)
 	b.extension(&s.Spec, s.node.get("x-swarmnet"))
-	for _, label := range []string{
-		swarmnet.LabelDrainDelay, swarmnet.LabelAffinity, swarmnet.LabelPrefer, swarmnet.LabelBalance,
-		swarmnet.LabelAllowTo,
-	} {
-		if _, ok := s.Spec.Task.Labels[label]; ok {
-			b.refuse(s.At("labels"), "label %s belongs under deploy.labels", label)
-		}
-	}
+	b.policies(s)
+	b.checkLabels(s)
 	for i, n := range s.node.get("volumes").all() {
 		b.accept(n.Place, spec.Task.Mounts[i].Sample().Validate())
 	}
@@ -117,15 +111,6 @@ func (b *builder) beyondDocker(t *swarmnet.TaskSpec, n *node) {
 // extension reads the block x-swarmnet. Its keys are named like the flags of `service create`.
 func (b *builder) extension(s *swarmnet.ServiceSpec, n *node) {
 	s.KeepAddresses = b.truth(n.get("keep-addresses"))
-	for _, source := range n.get("allow-from").strs() {
-		if b.root.get("services", source) != nil {
-			source = b.serviceName(source)
-		}
-		s.AllowFrom = append(s.AllowFrom, source)
-	}
-	if list := n.get("allow-from"); list != nil && len(s.AllowFrom) == 0 {
-		b.refuse(list.Place, "an empty list would allow everybody: name the service itself to allow nobody else")
-	}
 	loss := &s.Task.NodeLoss
 	if action := b.oneOf(n.get("on-node-loss"), "replace", "wait", "fence"); action != "" {
 		loss.Action, _ = swarmnet.ParseNodeLossAction(action)

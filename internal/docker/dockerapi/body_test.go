@@ -51,7 +51,7 @@ func FuzzServiceRequest(f *testing.F) {
 			}
 			return
 		}
-		spec.DockerForm = dockerspec.Form(req, spec)
+		spec.DockerForm = dockerspec.Form(req, spec, swarmnet.ServiceSpec{})
 		if back, _, err := dockerspec.FromDocker(dockerspec.ToDocker(spec), spec); spec.Validate() == nil &&
 			(err != nil || !reflect.DeepEqual(back, spec)) {
 			t.Errorf("written back, it is %v,\n%+v, want\n%+v", err, back, spec)

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -134,6 +135,7 @@ func (c *call) createContainer(api nodeAPI) error {
 	spec.DockerForm = dockerspec.SandboxForm(req, spec, im.config())
 	spec.Name = strings.TrimPrefix(c.query("name"), "/")
 	warnings = append(warnings, c.ops.VolumeWarnings(c.ctx, spec.Task)...)
+	warnings = append(warnings, ownlabels.Container.Warnings(spec.Task.Labels)...)
 	m, err := api.CreateSandbox(c.ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec)})
 	if ops.IsNotFound(err) { // clients take 404 for a missing image, and pull it
 		return invalid("%s", ops.Message(err))

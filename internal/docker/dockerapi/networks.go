@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -263,6 +264,7 @@ func (c *call) createNetwork() error {
 	if err != nil {
 		return err
 	}
+	warnings = append(warnings, ownlabels.Network.Warnings(spec.Labels)...)
 	return c.reply(http.StatusCreated, network.CreateResponse{ID: id, Warning: strings.Join(warnings, "; ")})
 }
 

@@ -34,7 +34,8 @@ func (c *call) readSpec(old swarmnet.ServiceSpec) (spec swarmnet.ServiceSpec, wa
 	if err != nil {
 		return spec, nil, err
 	}
-	spec.DockerForm = dockerspec.Form(req, spec)
+	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
+	spec.DockerForm = dockerspec.Form(req, spec, old)
 	for _, n := range notes {
 		warnings = append(warnings, n.Text)
 	}
@@ -158,10 +159,11 @@ func (c *call) rollBack(s ops.Service) error {
 	if err != nil {
 		return err
 	}
-	if _, err := control.RollbackService(c.ctx, &pb.ObjectRef{Ref: string(s.ID)}); err != nil {
+	restored, err := control.RollbackService(c.ctx, &pb.ObjectRef{Ref: string(s.ID)})
+	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{})
+	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{Warnings: restored.GetStatus().GetWarnings()})
 }
 
 func (c *call) removeService() error {

@@ -27,11 +27,12 @@ func (n *Note) Error() string { return n.Text }
 func FromDocker(d swarm.ServiceSpec, old swarmnet.ServiceSpec) (swarmnet.ServiceSpec, []Note, error) {
 	r := reader{onHost: old.Name != "" && old.Task.Container == nil}
 	spec := r.service(d)
+	if r.refusal == nil && old.Name != "" {
+		spec = merge(spec, old)
+	}
+	r.applyLabels(&spec, d.Labels, old)
 	if r.refusal != nil {
 		return swarmnet.ServiceSpec{}, r.notes, r.refusal
-	}
-	if old.Name != "" {
-		spec = merge(spec, old)
 	}
 	return spec, r.notes, nil
 }
@@ -39,7 +40,7 @@ func FromDocker(d swarm.ServiceSpec, old swarmnet.ServiceSpec) (swarmnet.Service
 // merge returns spec, with the values of old wherever Docker sees no difference.
 func merge(spec, old swarmnet.ServiceSpec) swarmnet.ServiceSpec {
 	seen := (&reader{onHost: old.Task.Container == nil}).service(ToDocker(old))
-	spec.Ports = keepElements(spec.Ports, seen.Ports, old.Ports)
+	spec.Ports = keepElements(spec.Ports, seen.Ports, old.Ports, samePort)
 	for i, p := range spec.Ports { // a port with another target must not open on all addresses
 		for _, q := range old.Ports {
 			if q.Published != 0 && !p.HostIP.IsValid() && p.Mode == q.Mode && p.Clashes(q) {
@@ -47,7 +48,7 @@ func merge(spec, old swarmnet.ServiceSpec) swarmnet.ServiceSpec {
 			}
 		}
 	}
-	spec.Task.Mounts = keepElements(spec.Task.Mounts, seen.Task.Mounts, old.Task.Mounts)
+	spec.Task.Mounts = keepElements(spec.Task.Mounts, seen.Task.Mounts, old.Task.Mounts, sameMount)
 	if reflect.DeepEqual(spec.Task.Secrets, seen.Task.Secrets) {
 		spec.Task.Secrets = old.Task.Secrets
 	} else {
@@ -78,18 +79,32 @@ func keep(v, seen, old reflect.Value) {
 	}
 }
 
-// keepElements is keep for the elements of a list, in any order. seen has an element for each of old.
-func keepElements[T any](list, seen, old []T) []T {
+// keepElements is keep for the elements of a list, in any order. seen has an element for each of old. same recognises
+// an element that the client has changed.
+func keepElements[T any](list, seen, old []T, same func(a, b T) bool) []T {
 	used := make([]bool, len(seen))
-	for i, v := range list {
-		for j := range min(len(seen), len(old)) {
-			if !used[j] && reflect.DeepEqual(v, seen[j]) {
-				list[i], used[j] = old[j], true
-				break
+	done := make([]bool, len(list))
+	equal := func(a, b T) bool { return reflect.DeepEqual(a, b) }
+	for _, matches := range []func(a, b T) bool{equal, same} {
+		for i := range list {
+			for j := 0; !done[i] && j < min(len(seen), len(old)); j++ {
+				if !used[j] && matches(list[i], seen[j]) {
+					keep(reflect.ValueOf(&list[i]).Elem(), reflect.ValueOf(seen[j]), reflect.ValueOf(old[j]))
+					done[i] = true
+					used[j] = true
+				}
 			}
 		}
 	}
 	return list
+}
+
+func samePort(a, b swarmnet.PortSpec) bool {
+	return a.Mode == b.Mode && a.Protocol == b.Protocol && a.Target == b.Target
+}
+
+func sameMount(a, b swarmnet.Mount) bool {
+	return a.Type == b.Type && a.Source == b.Source && a.Target == b.Target
 }
 
 // reader translates one spec. It goes on after a refusal, and keeps the first.

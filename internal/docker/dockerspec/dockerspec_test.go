@@ -165,6 +165,8 @@ func set(v reflect.Value) {
 		v.Set(reflect.ValueOf(map[string]string{"a": "b"}))
 	case v.Type() == reflect.TypeFor[netip.Addr]():
 		v.Set(reflect.ValueOf(netip.MustParseAddr("192.0.2.1")))
+	case v.Kind() == reflect.Array:
+		set(v.Index(0))
 	case v.Kind() != reflect.Struct:
 		v.Set(reflect.ValueOf(7).Convert(v.Type()))
 	}

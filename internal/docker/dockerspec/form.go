@@ -43,8 +43,8 @@ func (d ServiceSpec) Current() swarm.ServiceSpec {
 // These paths have ServiceSpec.Networks, if a client has written them beside those of TaskTemplate, or in their place.
 const networksBeside, networksInstead = "+Networks", "=Networks"
 
-// Form returns the DockerForm for s, which FromDocker has made of written.
-func Form(written ServiceSpec, s swarmnet.ServiceSpec) string {
+// Form returns the DockerForm for s, which FromDocker has made of written and old.
+func Form(written ServiceSpec, s, old swarmnet.ServiceSpec) string {
 	d, ours := written.Current(), plain(s)
 	// Docker completes these, too.
 	d.Name, d.Mode = ours.Name, ours.Mode
@@ -56,7 +56,8 @@ func Form(written ServiceSpec, s swarmnet.ServiceSpec) string {
 	}
 	mask(d.TaskTemplate)
 	mask(ours.TaskTemplate)
-	var form []spelling
+	d.Labels = withKeptSettings(d.Labels, s)
+	form := marks(s, old)
 	if len(written.Networks) > 0 {
 		sp := spelling{networksBeside, networksSum(s), encoded(reflect.ValueOf(written.Networks))}
 		if len(written.TaskTemplate.Networks) == 0 {

@@ -26,7 +26,7 @@ func stored(t *testing.T, d swarm.ServiceSpec) swarmnet.ServiceSpec {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.DockerForm = Form(ServiceSpec{ServiceSpec: d}, s)
+	s.DockerForm = Form(ServiceSpec{ServiceSpec: d}, s, swarmnet.ServiceSpec{})
 	return s
 }
 
@@ -62,7 +62,7 @@ func TestALaterChangeWinsOverTheForm(t *testing.T) {
 }
 
 func TestTheFormStaysSmall(t *testing.T) {
-	if form := Form(ServiceSpec{ServiceSpec: ToDocker(rich())}, rich()); form != "" {
+	if form := Form(ServiceSpec{ServiceSpec: ToDocker(rich())}, rich(), rich()); form != "" {
 		t.Errorf("our own spelling has the form %s", form)
 	}
 	d := docker(t, unusual)
@@ -76,7 +76,7 @@ func TestTheFormStaysSmall(t *testing.T) {
 func FuzzForm(f *testing.F) {
 	var d swarm.ServiceSpec
 	_ = json.Unmarshal([]byte(`{"TaskTemplate":{"ContainerSpec":{"Image":"a"},"LogDriver":{"Name":"syslog"}}}`), &d)
-	f.Add(Form(ServiceSpec{ServiceSpec: d}, rich()))
+	f.Add(Form(ServiceSpec{ServiceSpec: d}, rich(), rich()))
 	f.Add(`[{"p":"TaskTemplate.ContainerSpec.DNSConfig.Nameservers.addr"},{"p":""},{"p":"Name.x"}]`)
 	f.Fuzz(func(t *testing.T, form string) {
 		s := rich()

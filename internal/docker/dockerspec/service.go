@@ -13,9 +13,6 @@ import (
 func (r *reader) service(d swarm.ServiceSpec) swarmnet.ServiceSpec {
 	s := swarmnet.DefaultServiceSpec()
 	s.Name, s.Labels = d.Name, labels(d.Labels)
-	r.drainDelay(&s)
-	r.balancing(&s)
-	fromLabel(r, &s, swarmnet.LabelAllowTo, &s.AllowTo, swarmnet.ParseAllowTo)
 	r.mode(&s, d.Mode)
 	r.task(&s.Task, d.TaskTemplate)
 	if s.Mode.PerNode() {

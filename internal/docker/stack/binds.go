@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/hostpath"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 )
 
 // A relative bind mount is written for one machine. This file finds the nodes that have its source, and bindplace.go
@@ -18,7 +19,7 @@ import (
 
 // labelBindNode has the id of the only node on which a deploy has placed a service because of its binds. It tells the
 // next deploy where the data is, even if that node is down.
-const labelBindNode = "swarmnet.bind-node"
+const labelBindNode = ownlabels.BindNode
 
 // binder is the state of planning the binds of a stack.
 type binder struct {

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -167,8 +169,11 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	if err != nil {
 		return explained("store service "+name, err)
 	}
+	reported := ownlabels.OfService(s.Spec) // by the reader of the files
 	for _, warning := range changed.GetStatus().GetWarnings() {
-		d.Note(warning)
+		if !slices.Contains(reported, warning) {
+			d.Note(warning)
+		}
 	}
 	d.stored[s].happen(true)
 	if d.awaited[s] { // the others need not wait for the verification

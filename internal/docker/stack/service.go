@@ -95,9 +95,14 @@ func (p *Plan) checkService(s *service) {
 	case s.old.Spec.HasPolicy() && !s.Spec.HasPolicy():
 		p.warn(s.Place, "the service loses its policy, and will accept all clients: x-swarmnet.allow-from keeps one")
 	}
-	if s.old != nil && s.old.Spec.HasEgressPolicy() && !s.Spec.HasEgressPolicy() {
-		p.warn(s.Place, "the service loses its egress policy, and may connect anywhere: the label %s keeps one",
-			swarmnet.LabelAllowTo)
+	if s.old == nil {
+		return
+	}
+	if s.old.Spec.HasEgressPolicy() && !s.Spec.HasEgressPolicy() {
+		p.warn(s.Place, "the service loses its egress policy, and may connect anywhere: x-swarmnet.allow-to keeps one")
+	}
+	for _, text := range dockerspec.Activations(s.Docker.Labels, s.Spec, s.old.Spec) {
+		p.warn(s.At("deploy", "labels"), "%s", text)
 	}
 }
 

@@ -71,7 +71,7 @@ services:
       keep-addresses: true
       health-tcp: 1
   third: {image: x, healthcheck: {disable: true}, deploy: {mode: global}}
-  fourth: {image: x, x-swarmnet: {health-http: 1}}
+  fourth: {image: x, x-swarmnet: {health-http: 1, allow-to: none}}
   fifth: # values that set additional fields of the spec
     image: x
     environment: ["A={{if .Task.Slot}}a{{end}}"]
