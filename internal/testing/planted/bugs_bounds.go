@@ -9,6 +9,12 @@ func boundBugs() []Bug {
 		Test: Test{"manager/controlapi", "TestBudgetAcceptsWhatWorkedBefore"},
 		Why:  "A cluster of level 3 has a budget that it cannot raise.",
 	}, {
+		Name: "bound-extends-quadratic", File: "internal/docker/compose/extends.go",
+		Old:  "r.indexes[top.position] = index",
+		New:  "",
+		Test: Test{"internal/docker/compose", "TestExtendsIsLinearInTheServices"},
+		Why:  "Each extends lists all services of its file again.",
+	}, {
 		Name: "bound-late-warning", File: "internal/limits/budget.go",
 		Old:  "warningPercent = 80",
 		New:  "warningPercent = 99",
