@@ -73,7 +73,7 @@ func TestE2ERemoteExecOffCoversDockersAPI(t *testing.T) {
 	s, overTLS := withoutRemoteExec(t)
 	s.run(0, "swarmnet run -d --name box --network none -- sleep 1000")
 	for _, request := range []string{
-		`exec -d '{"Cmd":["true"]}'`, "attach?stream=1 -X POST", `resize?h=9\&w=9 -X POST`,
+		`exec -d '{"Cmd":["true"]}'`, "attach?stream=1 -X POST --max-time 60", `resize?h=9\&w=9 -X POST`,
 		"archive?path=/etc", "archive?path=/tmp -X PUT -d x",
 	} {
 		overTLS("/containers/box/"+request, "remote-exec: off", "403")
