@@ -24,7 +24,7 @@ func (r *reader) readDotEnv(file string) {
 	}
 	for name, n := range r.assignments(file, text) {
 		if n.kind == scalar {
-			var v variable
+			v := variable{file: file}
 			v.faults = r.withhold(func() { v.value, _ = r.interpolate(n.text, n.Place) })
 			r.vars[name] = v
 		}
@@ -49,7 +49,7 @@ func (r *reader) assignments(file, text string) iter.Seq2[string, *node] {
 				r.refuse(at, "expected NAME=VALUE")
 			case given:
 				n := newText(at, "")
-				n.text, rest = r.dotEnvValue(text[end+1:], at)
+				n.text, rest = r.dotEnvValue(name, text[end+1:], at)
 				more = yield(name, n)
 			default:
 				more = yield(name, &node{Place: at})
@@ -61,17 +61,15 @@ func (r *reader) assignments(file, text string) iter.Seq2[string, *node] {
 }
 
 // dotEnvValue returns the value with which s begins, and the following lines. A value in quotes may have several lines.
-func (r *reader) dotEnvValue(s string, at Place) (value, rest string) {
+func (r *reader) dotEnvValue(name, s string, at Place) (value, rest string) {
 	quoted := strings.TrimLeft(s, " \t"+noBreakSpace)
 	if quoted == "" || quoted[0] != '"' && quoted[0] != '\'' {
 		value, rest, _ = strings.Cut(s, "\n")
-		if r.Compose { // there, a comment only begins after a value and a space
-			value = strings.TrimSpace(value)
-		} else {
-			value, _, _ = strings.Cut(value, "\t#")
-		}
-		value, _, _ = strings.Cut(value, " #")
-		return strings.TrimSpace(value), rest
+		return r.withoutComment(name, value, at), rest
+	}
+	if indent := s[:len(s)-len(quoted)]; strings.Contains(indent, noBreakSpace) && !r.Compose {
+		r.warn(at, "%s loses its quotes, as in Compose, and earlier releases kept them: remove the no-break space",
+			name)
 	}
 	quote, end := quoted[0], 1
 	for ; end < len(quoted) && quoted[end] != quote; end++ {
@@ -93,6 +91,24 @@ func (r *reader) dotEnvValue(s string, at Place) (value, rest string) {
 		return strings.ReplaceAll(strings.ReplaceAll(value, `\'`, `'`), "$", "$$"), rest
 	case r.Compose:
 		value = composeEscapes.Replace(value)
+	case composeEscapes.Replace(value) != value:
+		r.warn(at, "a backslash is part of the value of %s: --compose reads it as an escape", name)
 	}
 	return escapes.Replace(value), rest
+}
+
+// withoutComment returns an unquoted value. In Compose, a comment only begins after a value and a space.
+func (r *reader) withoutComment(name, line string, at Place) string {
+	inCompose, _, _ := strings.Cut(strings.TrimSpace(line), " #")
+	inCompose = strings.TrimSpace(inCompose)
+	if r.Compose {
+		return inCompose
+	}
+	value, _, _ := strings.Cut(line, "\t#")
+	value, _, _ = strings.Cut(value, " #")
+	value = strings.TrimSpace(value)
+	if value != inCompose {
+		r.warn(at, "the # after %s begins a comment: --compose reads it as part of the value", name)
+	}
+	return value
 }

@@ -58,25 +58,6 @@ func firstText(all ...*node) (string, bool) {
 	return "", false
 }
 
-// inherit fills in a variable without a value. Docker's stacks also fill in an empty one, but they know no .env.
-func (r *reader) inherit(name string, v *node) {
-	outer, set := "", false
-	switch {
-	case v.replaces || v.text != "":
-	case v.kind == null:
-		outer, set = r.lookup(name)
-	case !r.Compose:
-		outer, set = r.Env(name)
-		if outer != "" {
-			r.warn(v.Place, "the empty %s gets your shell's value, as in Docker's stacks: --compose keeps it empty",
-				name)
-		}
-	}
-	if set && r.spend(v.Place, 0, len(outer)) {
-		v.kind, v.text = scalar, outer
-	}
-}
-
 // readEnvFile adds the variables of an item of env_file to a mapping. For Compose, they may use those of scope.
 func (r *reader) readEnvFile(to, f *node, scope func(string) (string, bool)) {
 	path, raw := f.get("path").str(), r.oneOf(f.get("format"), "raw") != ""

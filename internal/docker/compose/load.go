@@ -89,6 +89,7 @@ func Load(files []Source, o Options) (*Document, error) {
 		next := r.read(top, r.top, Place{File: f.Name, Line: r.top.Line})
 		if !o.Compose { // so a later file's env_file overrides an earlier one's environment
 			r.eachService(next, r.finishEnvironment)
+			r.warnOfOverrides(d.root, next)
 		}
 		d.root = merger{o.Compose}.merge(top, d.root, next)
 	}
@@ -96,6 +97,8 @@ func Load(files []Source, o Options) (*Document, error) {
 		r.eachService(d.root, r.finishEnvironment)
 		jobs := r.awaited(d.root)
 		r.eachService(d.root, func(s *node) { d.restate(s, jobs[s]) })
+	} else {
+		r.eachService(d.root, r.warnOfUnset)
 	}
 	if len(r.refusals) == 0 && len(d.root.get("services").names()) == 0 && len(files) > 0 {
 		r.refuse(Place{File: files[0].Name}, "it has no services: a stack file lists them under the key services")

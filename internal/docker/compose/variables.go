@@ -8,6 +8,7 @@ import (
 // variable is an entry of .env. Its faults only count if it is used, because other programs read that file, too.
 type variable struct {
 	value  string
+	file   string
 	faults Problems
 }
 
@@ -95,7 +96,7 @@ func (r *reader) braced(s string, at Place, used bool, depth int) (value, rest s
 	}
 	operator, present := rest[0], set && (value != "" || !colon)
 	takesWord := present == (operator == '+')
-	word, rest, ok := r.word(rest[1:], at, used && takesWord, depth)
+	word, rest, ok := r.word(name, rest[1:], at, used && takesWord, depth)
 	switch {
 	case ok && used && operator == '?' && !present:
 		r.refuse(at, "the variable %s is needed: %s", name, cmp.Or(word, "set it, or write it into .env"))
@@ -106,8 +107,9 @@ func (r *reader) braced(s string, at Place, used bool, depth int) (value, rest s
 	return value, rest, ok
 }
 
-// word returns the text up to the "}" that closes a variable, and the rest after it. It may have pairs of braces.
-func (r *reader) word(s string, at Place, used bool, depth int) (word, rest string, ok bool) {
+// word returns the text up to the "}" that closes the variable owner, and the rest after it. It may have pairs of
+// braces.
+func (r *reader) word(owner, s string, at Place, used bool, depth int) (word, rest string, ok bool) {
 	var out strings.Builder
 	for open, paired := 0, r.bracesPair(s, at); s != ""; s = rest {
 		word, rest, ok = s[:1], s[1:], true
@@ -115,13 +117,18 @@ func (r *reader) word(s string, at Place, used bool, depth int) (word, rest stri
 		case word == "}" && open == 0:
 			return out.String(), rest, true
 		case word == "}":
+			// If only closing braces follow in a default that is used, any of them may close the variable.
+			harmless := used && depth == 0 && strings.HasPrefix(rest, "}")
+			if !harmless {
+				r.warnOfBraces(owner, at)
+			}
 			open--
 		case word == "{" && paired:
 			open++
 		case strings.HasPrefix(s, "${"):
 			word, rest, ok = r.braced(s[2:], at, used, depth+1)
 		case word == "$":
-			word, rest = r.dollarInWord(rest, at, used)
+			word, rest = r.dollarInWord(owner, rest, at, used)
 		}
 		if !ok || !r.spend(at, 0, len(word)) {
 			return "", "", false
@@ -130,6 +137,13 @@ func (r *reader) word(s string, at Place, used bool, depth int) (word, rest stri
 	}
 	r.refuse(at, "a ${ is not closed by }: write $$ for a dollar sign")
 	return "", "", false
+}
+
+func (r *reader) warnOfBraces(owner string, at Place) {
+	if !r.Compose {
+		r.warn(at, "braces within ${%s…} are read as in Compose, and earlier releases ended it at another }: "+
+			"check the result with `swarmnet stack config`", owner)
+	}
 }
 
 // bracesPair reports whether s has a "}" that no "{" has opened.
@@ -150,21 +164,30 @@ func (r *reader) bracesPair(s string, at Place) bool {
 }
 
 // dollarInWord evaluates the text after a "$" in a default. Docker's stacks keep a default such as $2y$05$abc as it is,
-// so only Compose replaces $$ and unset variables. The warnings show no name, which may be a part of a password.
-func (r *reader) dollarInWord(s string, at Place, used bool) (value, rest string) {
+// so only Compose replaces $$ and unset variables. No warning shows an unset name, which may be a part of a password.
+func (r *reader) dollarInWord(owner, s string, at Place, used bool) (value, rest string) {
 	name := nameAt(s)
 	rest, doubled := strings.CutPrefix(s, "$")
+	if doubled && strings.HasPrefix(rest, "{") {
+		r.warnOfBraces(owner, at)
+	}
 	switch {
 	case doubled && (r.Compose || !used):
 		return "$", rest
 	case doubled:
-		r.warn(at, "$$ in a default stays $$, as in Docker's stacks: --compose makes it $")
+		r.warn(at, "$$ in the default of %s stays $$, as in Docker's stacks: --compose makes it $", owner)
 		return "$$", rest
 	case name == "" || !used:
 		return "$", s
 	}
-	if _, set := r.scope(name); !set && !r.Compose {
-		r.warn(at, "an unset $NAME in a default stays text, as in Docker's stacks: --compose makes it empty")
+	switch _, set := r.scope(name); {
+	case r.Compose:
+	case set:
+		r.warn(at, "$%s in the default of %s is expanded, as in Compose, and earlier releases kept it as text: "+
+			"write ${%[1]s} if you mean the variable", name, owner)
+	default:
+		r.warn(at, "an unset $NAME in the default of %s stays text, as in Docker's stacks: --compose makes it empty",
+			owner)
 		return "$", s
 	}
 	return r.variable(name, at), s[len(name):]

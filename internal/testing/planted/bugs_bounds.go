@@ -51,6 +51,12 @@ func boundBugs() []Bug {
 		Test: Test{"internal/docker/stack", "TestTheManagersCheckAStackBeforeTheFirstChange"},
 		Why:  "A deploy passes --dry-run, and then stops halfway.",
 	}, {
+		Name: "stack-empties-a-password-silently", File: "internal/docker/compose/inherit.go",
+		Old:  "		r.warn(at, staysEmpty, name, inFile.file)\n",
+		New:  "",
+		Test: Test{"internal/docker/compose", "TestAVariableWithTwoReadingsIsNamedWithoutItsValue"},
+		Why:  "A redeploy replaces the password from .env by an empty one, without a warning.",
+	}, {
 		Name: "stack-bind-leaves-its-data", File: "internal/docker/stack/binds.go",
 		Old:  "			return home\n",
 		New:  "",
