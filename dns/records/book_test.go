@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
 )
 
 // TestBookKnowsTheSame checks that a Book has the same names as Compute after any sequence of changes.
@@ -37,10 +38,16 @@ func TestBookKnowsTheSame(t *testing.T) {
 			net := nets[pick("network", 2)]
 			if pick("kind", 3) == 0 && id != "" {
 				svc := swarmnet.Service{ID: id, Spec: swarmnet.ServiceSpec{Name: string(id), EndpointMode: swarmnet.EndpointMode(pick("mode", 2))}}
+				var key []string // the aliases after it are fallbacks
+				if pick("in a stack", 2) == 0 {
+					key = []string{string(id)}
+					svc.Spec.Name = "shop_" + string(id)
+					svc.Spec.Labels = map[string]string{dnsnames.LabelStack: "shop"}
+				}
 				for i := range pick("networks", 3) {
 					att := swarmnet.NetworkAttachment{Network: nets[i]}
 					if pick("aliased", 2) == 0 {
-						att.Aliases = []string{[]string{"cache", "s0", "t1"}[pick("alias", 3)]}
+						att.Aliases = append(key, []string{"cache", "s0", "t1"}[pick("alias", 3)])
 					}
 					svc.Spec.Networks = append(svc.Spec.Networks, att)
 					svc.VIPs = append(svc.VIPs, swarmnet.VIP{Network: nets[i], Addr: netip.AddrFrom4([4]byte{10, byte(i), 9, byte(s)})})

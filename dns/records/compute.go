@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
@@ -20,7 +21,8 @@ import (
 //	_PORT._PROTO.tasks.SERVICE        SRV records of the ports: the usable tasks
 //	task name, 12-character task id,
 //	aliases of an endpoint            the endpoint's addresses, while its task exists
-//	hostname                          the same, unless it is one of the names above
+//	fallback aliases of a service     like its other aliases, unless they are among the names above
+//	hostname                          the endpoint's addresses, unless it is one of the names above
 //
 // The names of a service exist until it is removed. So if it has no usable task, its name is not forwarded to an
 // upstream. Some networks have no names: see swarmnet.Network.HasNames.
@@ -78,16 +80,24 @@ func (z *zone) addService(s swarmnet.Service, att swarmnet.NetworkAttachment, us
 		tasks, names = append(tasks, addresses(ep)...), append(names, cmp.Or(ep.TaskName, swarmnet.ShortID(ep.Task)))
 	}
 	z.reverse(s.Spec.Name, vips...)
-	for _, name := range append([]string{s.Spec.Name}, att.Aliases...) {
+	addName := func(prefix, name string) {
 		if s.Spec.EndpointMode == swarmnet.EndpointDNSRR {
-			z.add(changes.Owner{Service: s.ID}, name, true, tasks...)
-			z.addPorts(s, name, names)
+			z.add(changes.Owner{Service: s.ID}, prefix+name, true, tasks...)
+			z.addPorts(s, prefix+name, names)
 		} else {
-			z.add(changes.Owner{Service: s.ID}, name, false, vips...)
-			z.addPorts(s, name, []string{name})
+			z.add(changes.Owner{Service: s.ID}, prefix+name, false, vips...)
+			z.addPorts(s, prefix+name, []string{name})
 		}
-		z.add(changes.Owner{Service: s.ID}, "tasks."+name, true, tasks...)
-		z.addPorts(s, "tasks."+name, names)
+		z.add(changes.Owner{Service: s.ID}, prefix+"tasks."+name, true, tasks...)
+		z.addPorts(s, prefix+"tasks."+name, names)
+	}
+	addName("", s.Spec.Name)
+	regular, fallbacks := dnsnames.Split(&s.Spec, att.Aliases)
+	for _, name := range regular {
+		addName("", name)
+	}
+	for _, name := range fallbacks {
+		addName(fallbackKey, name)
 	}
 }
 
@@ -97,11 +107,16 @@ func (z *zone) addEndpoint(s swarmnet.Service, ep swarmnet.PeerEndpoint, addrs [
 	if short != ep.TaskName {
 		z.add(changes.OwnerOf(ep.Service, ep.Task), short, false, addrs...)
 	}
-	for _, alias := range ep.Aliases {
-		if !serviceAlias(s, ep.Network, alias) {
-			z.add(changes.OwnerOf(ep.Service, ep.Task), alias, false, addrs...)
+	addAliases := func(prefix string, aliases []string) {
+		for _, alias := range aliases {
+			if !serviceAlias(s, ep.Network, alias) {
+				z.add(changes.OwnerOf(ep.Service, ep.Task), prefix+alias, false, addrs...)
+			}
 		}
 	}
+	regular, fallbacks := dnsnames.Split(&s.Spec, ep.Aliases)
+	addAliases("", regular)
+	addAliases(fallbackKey, fallbacks)
 	z.reverse(cmp.Or(ep.TaskName, short), addrs...)
 }
 

@@ -80,6 +80,9 @@ func (r *Records) Lookup(networks []swarmnet.NetworkID, name string) (Answer, bo
 	if a, ok := r.lookup(networks, name); ok {
 		return a, true
 	}
+	if a, ok := r.lookup(networks, fallbackKey+name); ok {
+		return a, true
+	}
 	return r.lookup(networks, hostKey+name)
 }
 
@@ -106,12 +109,13 @@ func (r *Records) lookup(networks []swarmnet.NetworkID, name string) (Answer, bo
 // Own returns the addresses of a task if name is a name of its service, and the service has no usable task. A health
 // check that connects to this name could otherwise never pass, because only healthy tasks are usable.
 func (r *Records) Own(networks []swarmnet.NetworkID, task swarmnet.TaskID, name string) (Answer, bool) {
+	tasks := r.keyOf(networks, "tasks."+name)
 	for _, id := range networks {
 		z := r.zones[id]
 		if z == nil {
 			continue
 		}
-		if usable := z.find("tasks." + strings.TrimSuffix(name, z.suffix)); usable != nil {
+		if usable := z.find(strings.TrimSuffix(tasks, z.suffix)); usable != nil {
 			self := z.find(swarmnet.ShortID(task))
 			if len(usable.addrs) > 0 || self == nil || self.from != usable.from {
 				break

@@ -78,6 +78,7 @@ func (b *builder) wantedAliases(key string, s *node) (out []alias) {
 	return out
 }
 
+// addAliases appends the planned aliases after the service's key, which makes them fallbacks: see package dnsnames.
 func (b *builder) addAliases(s *Service) {
 	for _, a := range b.aliases[s.node] {
 		network, _ := b.nameOf(a.network, b.root.get("networks", a.network))

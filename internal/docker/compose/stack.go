@@ -10,11 +10,12 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
 )
 
 // These are Docker's labels. A stack is nothing but the objects that have its name in LabelStack.
 const (
-	LabelStack = "com.docker.stack.namespace"
+	LabelStack = dnsnames.LabelStack
 	LabelImage = "com.docker.stack.image" // of a service: the image as the file names it
 )
 

@@ -81,6 +81,7 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	if err := p.planSecrets(ctx); err != nil {
 		return p, err
 	}
+	p.checkNames()
 	p.planServices(ctx)
 	if err := p.planHandovers(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)

@@ -45,6 +45,12 @@ func dnsBugs() []Bug {
 		Test: Test{"dns/records", "TestRecords"},
 		Why:  "The name of a service without a task is looked for outside.",
 	}, {
+		Name: "dns-fallback-takes-a-name", File: "dns/records/compute.go",
+		Old:  "addName(fallbackKey, name)",
+		New:  "addName(\"\", name)",
+		Test: Test{"dns/records", "TestAFallbackAliasYieldsToOtherNames"},
+		Why:  "A container_name takes half of the traffic of the service with that name.",
+	}, {
 		Name: "dns-name-draining-tasks", File: "dns/records/compute.go",
 		Old:  "att, gossip.Usable(set, view, members[attachment{id, att.Network}]))",
 		New:  "att, members[attachment{id, att.Network}])",

@@ -1,0 +1,33 @@
+// Package dnsnames ranks the DNS names of services, and finds those that several services claim.
+//
+// The aliases that a stack derives from container_name and links are fallbacks: a client gets them only if nothing else
+// on its networks has the name. A stack's service lists its explicit aliases, then its key, then its fallbacks. Every
+// release has stored them in that order, and Docker's clients end with the key. So no field has to mark fallbacks, and
+// the rule also covers services that an earlier release has deployed.
+package dnsnames
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// LabelStack is Docker's label for the name of an object's stack.
+const LabelStack = "com.docker.stack.namespace"
+
+// Split divides the aliases that a service, or one of its tasks, has on one network. The results share memory with
+// aliases. A service outside a stack has no fallbacks.
+func Split(s *swarmnet.ServiceSpec, aliases []string) (regular, fallbacks []string) {
+	stack := s.Labels[LabelStack]
+	key, scoped := strings.CutPrefix(s.Name, stack+"_")
+	if stack == "" || !scoped {
+		return aliases, nil
+	}
+	for i, alias := range slices.Backward(aliases) { // an explicit alias may repeat the key
+		if strings.ReplaceAll(alias, ".", "-") == key { // a service's name has hyphens for the dots of its key
+			return aliases[:i+1], aliases[i+1:]
+		}
+	}
+	return aliases, nil
+}

@@ -1,0 +1,36 @@
+package stack
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
+)
+
+// checkNames warns of the DNS names that a service of the files and another one will both claim.
+func (p *Plan) checkNames() {
+	names := dnsnames.NewIndex(p.specsAfterDeploy())
+	for _, s := range p.stack.Services {
+		for _, warning := range slices.Concat(names.Hidden(&s.Spec), names.Shared(&s.Spec)) {
+			p.warn(s.Place, "%s", warning)
+		}
+	}
+}
+
+// specsAfterDeploy returns the specs of all services that the cluster will have, with networks by their names.
+func (p *Plan) specsAfterDeploy() (specs []swarmnet.ServiceSpec) {
+	outdated := map[string]bool{}
+	for _, s := range p.stack.Services {
+		specs = append(specs, s.Spec)
+		outdated[s.Spec.Name] = true
+	}
+	for _, s := range p.surplus.services {
+		outdated[s.Spec.Name] = true
+	}
+	for _, s := range p.cluster.services {
+		if !outdated[s.Spec.Name] {
+			specs = append(specs, p.forShow(s.Spec))
+		}
+	}
+	return specs
+}
