@@ -1,0 +1,163 @@
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// difference is a fact on which two versions disagree. A fact that one of them lacks is empty.
+type difference struct{ fact, was, is string }
+
+func (d difference) String() string { return fmt.Sprintf("%s: was %q, is %q", d.fact, d.was, d.is) }
+
+// intention is a difference that is made on purpose.
+type intention struct {
+	difference
+	reason  string
+	command string   // a part of the command lines that must warn of it
+	warning string   // a part of that warning
+	only    []string // the stages that show it; nil stands for all
+}
+
+// intended lists the differences from the latest release. A new release empties it.
+var intended = []intention{{
+	difference: difference{"DNS redis", "redis shop_cache", "redis"},
+	reason:     "container_name must not take the traffic of an existing service",
+	command:    "-c shop.yml",
+	warning:    "the name redis resolves to service redis, not to shop_cache",
+}, {
+	difference: difference{"DNS mail", "mail shop_smtp", "mail"},
+	reason:     "container_name must not take the traffic of a service that is created later",
+	command:    "--name mail",
+	warning:    "the name mail resolves to service mail, not to shop_smtp",
+}, {
+	difference: difference{"DNS search", "blog_search shop_index", "blog_search"},
+	reason:     "the alias of a link must not take the traffic of another stack's service",
+	command:    "-c blog.yml",
+	warning:    "the name search resolves to service blog_search, not to shop_index",
+}}
+
+// These are the stages at which two versions are compared.
+const (
+	onNewCluster  = "on a new cluster"
+	afterUpgrade  = "after the upgrade"
+	afterRedeploy = "after the upgrade and a redeploy"
+)
+
+// comparison is the result of compareVersions.
+type comparison struct {
+	found  map[string][]difference // by stage
+	stderr []commandOutput         // of the newer version's commands
+}
+
+// compareVersions gives the same inputs to a cluster of each version. Then it upgrades the older cluster, and deploys
+// the unchanged stacks again.
+func compareVersions(t *testing.T, older, newer string) comparison {
+	in := newInputs(t)
+	c := comparison{found: map[string][]difference{}}
+	var fresh facts
+	var level string
+	passed := t.Run("new", func(t *testing.T) { // a test has only one lab
+		s := upSubject(t, newer, in)
+		fresh = s.factsAfter(in.commands)
+		level = s.output(printLevel)
+		c.stderr = s.stderr
+	})
+	if !passed {
+		t.FailNow()
+	}
+	t.Logf("%d command lines, %d facts", len(in.commands), len(fresh))
+
+	s := upSubject(t, older, in)
+	c.found[onNewCluster] = differencesOf(s.factsAfter(in.commands), fresh)
+	redeployed := s.factsAfter(in.deploys())
+	atRest := s.factsAfter(nil)
+	s.upgrade(newer, level)
+	c.found[afterUpgrade] = differencesOf(atRest, s.factsAfter(nil))
+	c.found[afterRedeploy] = differencesOf(redeployed, s.factsAfter(in.deploys()))
+	c.stderr = append(c.stderr, s.stderr...)
+	return c
+}
+
+// differencesOf compares facts. An object that one side lacks is one difference, however many fields it has.
+func differencesOf(was, is facts) (out []difference) {
+	all := maps.Clone(is)
+	maps.Copy(all, was)
+	for _, fact := range slices.Sorted(maps.Keys(all)) {
+		object, _, isField := strings.Cut(fact, fieldMark)
+		covered := isField && was[object] != is[object]
+		if was[fact] != is[fact] && !covered {
+			out = append(out, difference{fact, was[fact], is[fact]})
+		}
+	}
+	return out
+}
+
+// warns checks that each command line that contains a text has printed a warning.
+func (c comparison) warns(t *testing.T, command, warning string) {
+	t.Helper()
+	ran := false
+	for _, out := range c.stderr {
+		if !strings.Contains(out.line, command) {
+			continue
+		}
+		ran = true
+		if warning == "" || !strings.Contains(out.text, warning) {
+			t.Errorf("%s does not warn %q:\n%s", out.line, warning, out.text)
+		}
+	}
+	if !ran {
+		t.Errorf("no command line contains %q", command)
+	}
+}
+
+func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := compareVersions(t, releasedProgram(t, "SWARMNET_RELEASE"), binary)
+	for stage, found := range c.found {
+		for _, want := range intended {
+			if want.only != nil && !slices.Contains(want.only, stage) {
+				continue
+			}
+			if !slices.Contains(found, want.difference) {
+				t.Errorf("%s, an intended difference does not occur: %s (%s)", stage, want.difference, want.reason)
+			}
+			found = slices.DeleteFunc(found, func(d difference) bool { return d == want.difference })
+		}
+		for _, d := range found {
+			t.Errorf("%s: %s", stage, d)
+		}
+	}
+	for _, want := range intended {
+		c.warns(t, want.command, want.warning)
+	}
+	c.warns(t, "-c variables.yml", "PASSWORD stays empty")
+	c.warns(t, "-c blog.yml", "the name db also resolves to service shop_db")
+}
+
+func TestE2EComparisonFindsTheChangesOfLevel5(t *testing.T) {
+	slow(t, 30)
+	c := compareVersions(t, releasedProgram(t, "SWARMNET_LEVEL4"), releasedProgram(t, "SWARMNET_LEVEL5"))
+	const columns = "SANDBOX ID, COMMAND, CREATED, STATUS, PORTS, NETWORKS, NAMES"
+	password := difference{"service variables_db, field Spec.Task.Env[PASSWORD]", "PASSWORD=hush", "PASSWORD="}
+	alias := difference{"DNS redis", "redis", "redis shop_cache"}
+	lastColumn := difference{"columns of ps", columns, columns + ", IMAGE"}
+	for stage, changes := range map[string][]difference{
+		onNewCluster:  {password, alias, lastColumn},
+		afterUpgrade:  {lastColumn},
+		afterRedeploy: {password, alias, lastColumn},
+	} {
+		for _, d := range c.found[stage] {
+			t.Logf("%s: %s", stage, d)
+		}
+		for _, d := range changes {
+			if !slices.Contains(c.found[stage], d) {
+				t.Errorf("%s, the comparison misses %s", stage, d)
+			}
+		}
+	}
+}
