@@ -59,7 +59,7 @@ func (z *zone) replace(was, is *zone) (*zone, bool) {
 		z = z.whole()
 	}
 	out := &zone{
-		suffix: z.suffix, names: z.names, byAddr: z.byAddr, servers: z.servers,
+		suffix: z.suffix, stack: z.stack, names: z.names, byAddr: z.byAddr, servers: z.servers,
 		newer: maps.Clone(z.newer), newerByAddr: maps.Clone(z.newerByAddr), newerServed: maps.Clone(z.newerServed),
 	}
 	if out.newer == nil {

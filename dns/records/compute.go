@@ -98,6 +98,10 @@ func (z *zone) addService(s swarmnet.Service, att swarmnet.NetworkAttachment, us
 	}
 	for _, name := range fallbacks {
 		addName(fallbackKey, name)
+		if z.stack == s.Spec.Labels[dnsnames.LabelStack] {
+			z.add(changes.Owner{Service: s.ID}, homeKey+name, false)
+			z.add(changes.Owner{Service: s.ID}, homeKey+"tasks."+name, false)
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
 )
 
 // Records has the names of all networks of a node at one moment. It is immutable. The zero value has no names.
@@ -19,6 +20,7 @@ type Records struct {
 // zone has the names of a network. Keys are lower case.
 type zone struct {
 	suffix string // "." and the network's name
+	stack  string // that has created the network, if any
 	names  map[string]*entry
 	byAddr map[netip.Addr]string
 	// servers has the servers of each service's ports, by _PORT._PROTO.NAME.
@@ -77,10 +79,7 @@ type Answer struct {
 // Lookup resolves a name for a sandbox on the given networks. The first network that has the name takes precedence.
 // The name is lower case, without a final dot. NAME.NETWORK selects one of several networks that have NAME.
 func (r *Records) Lookup(networks []swarmnet.NetworkID, name string) (Answer, bool) {
-	if a, ok := r.lookup(networks, name); ok {
-		return a, true
-	}
-	if a, ok := r.lookup(networks, fallbackKey+name); ok {
+	if a, ok := r.lookup(networks, r.keyOf(networks, name)); ok {
 		return a, true
 	}
 	return r.lookup(networks, hostKey+name)
@@ -140,7 +139,10 @@ func (r *Records) Reverse(networks []swarmnet.NetworkID, addr netip.Addr) (strin
 }
 
 func newZone(n swarmnet.Network) *zone {
-	return &zone{suffix: "." + strings.ToLower(n.Spec.Name), names: map[string]*entry{}, byAddr: map[netip.Addr]string{}, servers: map[string][]Server{}}
+	return &zone{
+		suffix: "." + strings.ToLower(n.Spec.Name), stack: n.Spec.Labels[dnsnames.LabelStack],
+		names: map[string]*entry{}, byAddr: map[netip.Addr]string{}, servers: map[string][]Server{},
+	}
 }
 
 // add adds a name of a service, possibly without an address. If the name exists, the addresses are added to it.

@@ -22,13 +22,7 @@ func compareServers(a, b Server) int {
 // Services resolves _PORT._PROTO.NAME for a sandbox on the given networks. PORT is the name of a published port or
 // the task's port number. As in Lookup, the first network takes precedence. The servers have no particular order.
 func (r *Records) Services(networks []swarmnet.NetworkID, name string) ([]Server, bool) {
-	if s, ok := r.services(networks, name); ok {
-		return s, true
-	}
-	return r.services(networks, r.portKeyOf(networks, name))
-}
-
-func (r *Records) services(networks []swarmnet.NetworkID, name string) ([]Server, bool) {
+	name = r.portKeyOf(networks, name)
 	for _, id := range networks {
 		if z := r.zones[id]; z != nil {
 			if s, ok := z.findServers(name); ok {

@@ -60,6 +60,10 @@ func (x Index) Hidden(s *swarmnet.ServiceSpec) []string {
 		if !visible || own.fallback == other.fallback {
 			return ""
 		}
+		if own.network != other.network {
+			return fmt.Sprintf("services %s and %s have the name %s on different networks, so clients on both "+
+				"may reach the wrong one: use the full names", own.service, other.service, own.name)
+		}
 		const text = "the name %s resolves to service %s, not to %s, whose alias from container_name or links " +
 			"is only a fallback: clients of %[3]s should use its full name"
 		if own.fallback {

@@ -1,7 +1,7 @@
 // Package dnsnames ranks the DNS names of services, and finds those that several services claim.
 //
-// The aliases that a stack derives from container_name and links are fallbacks: a client gets them only if nothing else
-// on its networks has the name. A stack's service lists its explicit aliases, then its key, then its fallbacks. Every
+// The aliases that a stack derives from container_name and links are fallbacks: they yield to the other names on a
+// client's networks. A stack's service lists its explicit aliases, then its key, then its fallbacks. Every
 // release has stored them in that order, and Docker's clients end with the key. So no field has to mark fallbacks, and
 // the rule also covers services that an earlier release has deployed.
 package dnsnames

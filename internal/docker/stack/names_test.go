@@ -22,7 +22,7 @@ func TestADeployWarnsOfNamesThatTwoServicesClaim(t *testing.T) {
 		{db, db, "on network s_default, the name db also resolves to service s_db"},
 		{db, explicit, "the name db also resolves to service s_db"},
 		{named, "sql: {image: x, container_name: db}", "the name db also resolves to service s_pg"},
-		{db, named, "the name db resolves to service s_db, not to t_pg"},
+		{db, named, "services t_pg and s_db have the name db on different networks"},
 		{db, linked, "the name db resolves to service s_db, not to t_pg"},
 		{named, db, "the name db resolves to service t_db, not to s_pg"},
 		{db, private + onBoth, "the name db resolves to service s_db, not to t_pg"},
