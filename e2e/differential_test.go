@@ -20,6 +20,8 @@ type intention struct {
 	command string   // a part of the command lines that must warn of it
 	warning string   // a part of that warning
 	only    []string // the stages that show it; nil stands for all
+	// changesService is set if only a redeploy must warn, because a new service gets what its file asks for.
+	changesService bool
 }
 
 // intended lists the differences from the latest release. A new release empties it.
@@ -38,7 +40,23 @@ var intended = []intention{{
 	reason:     "the alias of a link must not take the traffic of another stack's service",
 	command:    "-c blog.yml",
 	warning:    "the name search resolves to service blog_search, not to shop_index",
-}}
+},
+	labelTakesEffect("Spec.AllowFrom[0]", "", "192.0.2.0/24", onNewCluster, afterRedeploy),
+	labelTakesEffect("Spec.Labels.swarmnet.allow-from", "swarmnet.allow-from=192.0.2.0/24", "",
+		onNewCluster, afterRedeploy),
+	labelTakesEffect("SpecVersion", "1", "2", afterRedeploy),
+}
+
+func labelTakesEffect(field, was, is string, stages ...string) intention {
+	return intention{
+		difference:     difference{"service guarded_db" + fieldMark + field, was, is},
+		reason:         "a label that asks for a policy must not leave the service open",
+		command:        "-c guarded.yml",
+		warning:        "now takes effect",
+		only:           stages,
+		changesService: true,
+	}
+}
 
 // These are the stages at which two versions are compared.
 const (
@@ -49,8 +67,9 @@ const (
 
 // comparison is the result of compareVersions.
 type comparison struct {
-	found  map[string][]difference // by stage
-	stderr []commandOutput         // of the newer version's commands
+	found     map[string][]difference // by stage
+	stderr    []commandOutput         // of the newer version's commands
+	redeploys []commandOutput         // those of them that followed the upgrade
 }
 
 // compareVersions gives the same inputs to a cluster of each version. Then it upgrades the older cluster, and deploys
@@ -79,6 +98,7 @@ func compareVersions(t *testing.T, older, newer string) comparison {
 	c.found[afterUpgrade] = differencesOf(atRest, s.factsAfter(nil))
 	c.found[afterRedeploy] = differencesOf(redeployed, s.factsAfter(in.deploys()))
 	c.stderr = append(c.stderr, s.stderr...)
+	c.redeploys = s.stderr
 	return c
 }
 
@@ -96,11 +116,11 @@ func differencesOf(was, is facts) (out []difference) {
 	return out
 }
 
-// warns checks that each command line that contains a text has printed a warning.
-func (c comparison) warns(t *testing.T, command, warning string) {
+// allWarn checks that each command line that contains a text has printed a warning.
+func allWarn(t *testing.T, outputs []commandOutput, command, warning string) {
 	t.Helper()
 	ran := false
-	for _, out := range c.stderr {
+	for _, out := range outputs {
 		if !strings.Contains(out.line, command) {
 			continue
 		}
@@ -116,6 +136,7 @@ func (c comparison) warns(t *testing.T, command, warning string) {
 
 func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 	long(t)
+	alsoWithNewSeeds()
 	t.Parallel()
 	c := compareVersions(t, releasedProgram(t, "SWARMNET_RELEASE"), binary)
 	for stage, found := range c.found {
@@ -133,10 +154,14 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 		}
 	}
 	for _, want := range intended {
-		c.warns(t, want.command, want.warning)
+		outputs := c.stderr
+		if want.changesService {
+			outputs = c.redeploys
+		}
+		allWarn(t, outputs, want.command, want.warning)
 	}
-	c.warns(t, "-c variables.yml", "PASSWORD stays empty")
-	c.warns(t, "-c blog.yml", "the name db also resolves to service shop_db")
+	allWarn(t, c.stderr, "-c variables.yml", "PASSWORD stays empty")
+	allWarn(t, c.stderr, "-c blog.yml", "the name db also resolves to service shop_db")
 }
 
 func TestE2EComparisonFindsTheChangesOfLevel5(t *testing.T) {

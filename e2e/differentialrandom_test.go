@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -10,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
 // In these tables, <a|b> is a choice. Any selection of their rows is valid.
@@ -83,9 +83,7 @@ secrets: {token: {external: true}}
 type dice struct{ *rand.Rand }
 
 func newDice(t *testing.T) dice {
-	seed := cmp.Or(os.Getenv("SWARMNET_SEED"), "1")
-	t.Log("SWARMNET_SEED=" + seed)
-	return dice{rand.New(rand.NewChaCha8(sha256.Sum256([]byte(seed))))}
+	return dice{rand.New(rand.NewPCG(seeds.First(t), 0))}
 }
 
 var choiceSyntax = regexp.MustCompile(`<[^>]*>`)

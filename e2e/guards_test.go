@@ -86,6 +86,7 @@ func TestE2ERemoteExecOffCoversDockersAPI(t *testing.T) {
 }
 
 func TestContainersWithoutRemoteExecStartOnlyLocally(t *testing.T) {
+	longContainers(t)
 	needContainers(t, "curl")
 	t.Parallel()
 	s, overTLS := withoutRemoteExec(t)

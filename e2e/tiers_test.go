@@ -44,6 +44,9 @@ func slowContainers(t *testing.T) {
 // alsoOnContainerd2 has `make e2e-containerd2` run the test again.
 func alsoOnContainerd2() {}
 
+// alsoWithNewSeeds has `make e2e-slow` run a long test again.
+func alsoWithNewSeeds() {}
+
 // alsoRaced has `make e2e-race` run the test again, on daemons with the race detector.
 func alsoRaced() {}
 

@@ -39,7 +39,7 @@ var markers = map[string]tier{
 }
 
 // repeaters are the functions by which a test names a tier that runs it again.
-var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": raced}
+var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": raced, "alsoWithNewSeeds": slow}
 
 // mayAskShort are the only functions that may call testing.Short.
 var mayAskShort = []string{"leaveTo", "alsoSlow", "needContainers"}
