@@ -169,7 +169,8 @@ func TestContainersOfDockerAfterAReset(t *testing.T) {
 	c.ok(c.Stop("n2", true))
 	c.do("n2", "mkdir /run/secrets /run/configs; touch /run/configs/theirs; swarmnet daemon reset")
 	c.do("n2", `docker network inspect theirs; docker exec one true; ls /run/configs/theirs
-		! { docker network ls -qf driver=swarmnet; find /run -path '*swarmnet*' -o -path /run/secrets; } | grep .`)
+		docker network ls -qf driver=swarmnet >left
+		find /run -ignore_readdir_race -path '*swarmnet*' -o -path /run/secrets >>left; absent . left`)
 	c.do("n2", "docker rm -f one")
 }
 

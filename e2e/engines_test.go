@@ -109,5 +109,5 @@ func (c engineLab) published(node string, port, servers int) {
 func (c engineLab) nothingLeft() {
 	c.t.Helper()
 	c.until("n2", `swarmnet diff
-		! { swarmnet ps -aq; ls /run/swarmnet/tasks; ls /run/swarmnet/netns | grep sb-; } | grep .`)
+		swarmnet ps -aq >left; find /run/swarmnet -path '*/tasks/*' -o -path '*/netns/sb-*' >>left; absent . left`)
 }
