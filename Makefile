@@ -44,7 +44,8 @@ LEVEL5    := $(call program,efc8b0ad)
 RELEASE   := $(call program,$(LATEST))
 RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5)
 # make check and make test-changed look at the changes since BASE.
-export BASE := $(or $(BASE),$(shell git rev-parse -q --verify '@{upstream}' 2>/dev/null),$(LATEST))
+unexport BASE # the stack files of tests would see it
+export SWARMNET_BASE := $(or $(BASE),$(SWARMNET_BASE),$(shell git rev-parse -q --verify '@{upstream}' 2>/dev/null),$(LATEST))
 # The slow targets take new seeds at each call, and SEED=N repeats them. The sample's seeds depend on the commit.
 NEWSEED   := $(shell echo $$((RANDOM << 15 | RANDOM)))
 FIRSTSEED  = $(or $(SEED),$(SWARMNET_SEED),$(NEWSEED))
