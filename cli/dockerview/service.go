@@ -1,7 +1,6 @@
 package dockerview
 
 import (
-	"maps"
 	"net/netip"
 	"reflect"
 
@@ -68,7 +67,7 @@ func serviceSpec(s swarmnet.ServiceSpec) Object {
 		mode["GlobalJob"] = true
 	}
 	if s.DrainDelay != 0 || s.HasBalancing() || s.HasEgressPolicy() {
-		s.Labels = withStoredAllowFrom(d.Labels, s.Labels)
+		s.Labels = d.Labels
 	}
 	const rollout = "Parallelism Delay FailureAction Monitor Order" // Docker's ratio has only 32 bits
 	return pick(d, "EndpointSpec", Object{
@@ -76,16 +75,4 @@ func serviceSpec(s swarmnet.ServiceSpec) Object {
 		"UpdateConfig":   pick(d.UpdateConfig, rollout, Object{"MaxFailureRatio": s.Update.MaxFailureRatio}),
 		"RollbackConfig": pick(d.RollbackConfig, rollout, Object{"MaxFailureRatio": s.Rollback.MaxFailureRatio}),
 	})
-}
-
-// withStoredAllowFrom returns Docker's labels without the one that stands for AllowFrom, because inspect has always
-// shown that policy only as a field.
-func withStoredAllowFrom(shown, stored map[string]string) map[string]string {
-	labels := map[string]string{}
-	maps.Copy(labels, shown)
-	delete(labels, swarmnet.LabelAllowFrom)
-	if text, ok := stored[swarmnet.LabelAllowFrom]; ok {
-		labels[swarmnet.LabelAllowFrom] = text
-	}
-	return labels
 }

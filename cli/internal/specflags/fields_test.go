@@ -57,6 +57,7 @@ var notInServiceView = exceptions{
 	"Task.Mounts.DockerAPI":       notInDocker,
 	"KeepAddresses":               notInDocker,
 	"Task.NodeLoss":               notInDocker,
+	"AllowFrom":                   notInDocker,
 	"Task.Container.Pull":         notInDocker,
 	"Task.Templates":              notInDocker,
 	"Task.Container.Devices":      notInDocker,

@@ -45,6 +45,8 @@ const networksBeside, networksInstead = "+Networks", "=Networks"
 
 // Form returns the DockerForm for s, which FromDocker has made of written and old.
 func Form(written ServiceSpec, s, old swarmnet.ServiceSpec) string {
+	form := marks(written.Labels, s, old)
+	s.DockerForm = encodeForm(form) // the marks decide which labels are shown
 	d, ours := written.Current(), plain(s)
 	// Docker completes these, too.
 	d.Name, d.Mode = ours.Name, ours.Mode
@@ -57,7 +59,6 @@ func Form(written ServiceSpec, s, old swarmnet.ServiceSpec) string {
 	mask(d.TaskTemplate)
 	mask(ours.TaskTemplate)
 	d.Labels = withKeptSettings(d.Labels, s)
-	form := marks(s, old)
 	if len(written.Networks) > 0 {
 		sp := spelling{networksBeside, networksSum(s), encoded(reflect.ValueOf(written.Networks))}
 		if len(written.TaskTemplate.Networks) == 0 {

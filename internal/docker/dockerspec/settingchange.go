@@ -88,10 +88,21 @@ func (s setting) markedIn(form string) bool {
 	})
 }
 
+// listing returns the entry of a form which says that a client has written an unlisted label.
+func (s setting) listing() spelling { return spelling{Path: "?" + s.label, Written: []byte("true")} }
+
+func (s setting) shownBy(form string) bool {
+	lists := func(sp spelling) bool { return sp.Path == s.listing().Path }
+	return !s.unlisted || slices.ContainsFunc(decodeForm(form), lists)
+}
+
 // marks returns the marks for spec, to which one of Docker's clients has changed old.
-func marks(spec, old swarmnet.ServiceSpec) (form []spelling) {
+func marks(written map[string]string, spec, old swarmnet.ServiceSpec) (form []spelling) {
 	before := settingsOf(&old)
 	for i, s := range settingsOf(&spec) {
+		if _, given := written[s.label]; given && s.unlisted {
+			form = append(form, s.listing())
+		}
 		byDocker := s.text() != before[i].text() || s.markedIn(old.DockerForm)
 		if s.isSet() && byDocker {
 			form = append(form, s.mark())
@@ -109,7 +120,7 @@ func withKeptSettings(written map[string]string, spec swarmnet.ServiceSpec) map[
 		_, given := written[s.label]
 		_, stored := spec.Labels[s.label]
 		applied := given && !stored
-		if s.isSet() && !applied {
+		if s.isSet() && !applied && s.shownBy(spec.DockerForm) {
 			all[s.label] = s.text()
 		}
 	}

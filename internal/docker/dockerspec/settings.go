@@ -15,14 +15,17 @@ type setting struct {
 	label string
 	unset string // the value of the label for the zero value of the field
 	loss  string // for a policy, the result of its removal
-	text  func() string
-	set   func(text string) error
+	// unlisted hides the label until a client writes it. Tools such as Ansible take an unexpected label for a change.
+	unlisted bool
+	text     func() string
+	set      func(text string) error
 }
 
 // settingsOf returns the settings of s, always in the same order.
 func settingsOf(s *swarmnet.ServiceSpec) []setting {
 	from := newSetting(swarmnet.LabelAllowFrom, &s.AllowFrom, parseAllowFrom, formatAllowFrom)
 	from.loss = "accepts all clients"
+	from.unlisted = true
 	to := newSetting(swarmnet.LabelAllowTo, &s.AllowTo, swarmnet.ParseAllowTo, joinOr(swarmnet.AnyDestination))
 	to.loss = "may connect anywhere"
 	return []setting{
@@ -55,7 +58,7 @@ func ServiceLabels(spec swarmnet.ServiceSpec) map[string]string {
 	all := map[string]string{}
 	maps.Copy(all, spec.Labels)
 	for _, s := range settingsOf(&spec) {
-		if s.isSet() {
+		if s.isSet() && s.shownBy(spec.DockerForm) {
 			all[s.label] = s.text()
 		}
 	}

@@ -112,17 +112,21 @@ func TestAnAbsentLabelRemovesOnlyWhatDockerHasSet(t *testing.T) {
 		byDocker, _ = update(t, byDocker, ToDocker(byDocker))
 		removed, said := update(t, byDocker, labelled(t))
 		warns := strings.Contains(said, "loses its policy")
-		if ServiceLabels(removed) != nil || warns != strings.Contains(s.label, "allow") {
+		if hasSettings(removed) || warns != strings.Contains(s.label, "allow") {
 			t.Errorf("without %s: %v, %q", s.label, ServiceLabels(removed), said)
 		}
 
 		byFlag := byDocker
 		byFlag.DockerForm = ""
 		kept, said := update(t, byFlag, labelled(t))
-		if ToDocker(kept).Labels[s.label] != values[s.label] || !strings.Contains(said, s.label+"="+s.unset) {
+		if s.unlisted {
+			if !kept.HasPolicy() || ToDocker(kept).Labels != nil {
+				t.Errorf("without %s, after its flag: %v, shown as %v", s.label, kept.AllowFrom, ToDocker(kept).Labels)
+			}
+		} else if ToDocker(kept).Labels[s.label] != values[s.label] || !strings.Contains(said, s.label+"="+s.unset) {
 			t.Errorf("without %s, after its flag: %v, %q", s.label, ToDocker(kept).Labels, said)
 		}
-		if removed, _ := update(t, kept, labelled(t, s.label, s.unset)); ServiceLabels(removed) != nil {
+		if removed, _ := update(t, kept, labelled(t, s.label, s.unset)); hasSettings(removed) {
 			t.Errorf("%s=%s leaves %v", s.label, s.unset, ServiceLabels(removed))
 		}
 	}
@@ -150,7 +154,7 @@ func TestAStoredLabelTakesEffectOnlyWhenItChanges(t *testing.T) {
 }
 
 func TestACopyOfAServiceKeepsTheSourceNamedAny(t *testing.T) {
-	s := rich()
+	s := stored(t, labelled(t, swarmnet.LabelAllowFrom, "web"))
 	s.AllowFrom = []string{"any"}
 	if !stored(t, ToDocker(s)).HasPolicy() {
 		t.Error("the copy has no policy")
@@ -164,5 +168,17 @@ func TestDockersDeployKeepsResolvedKeys(t *testing.T) {
 	warnsOnce := strings.Contains(said, "write s_api") && !strings.Contains(said, "\n")
 	if fmt.Sprint(s.AllowFrom) != "[s_web api s_db 10.0.0.1]" || !warnsOnce {
 		t.Errorf("got %v, %q", s.AllowFrom, said)
+	}
+}
+
+func hasSettings(s swarmnet.ServiceSpec) bool {
+	return slices.ContainsFunc(settingsOf(&s), setting.isSet)
+}
+
+func TestAWrittenLabelFollowsTheFlag(t *testing.T) {
+	s := stored(t, labelled(t, swarmnet.LabelAllowFrom, "any"))
+	s.AllowFrom = []string{"web"}
+	if got := ToDocker(s).Labels[swarmnet.LabelAllowFrom]; got != "web" {
+		t.Errorf("the label is %q", got)
 	}
 }
