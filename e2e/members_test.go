@@ -298,7 +298,11 @@ func (m *members) loseAll() {
 	file := filepath.Join(m.t.TempDir(), "backup")
 	m.control("", "cluster", "backup", file)
 	rm := []string{"node", "rm", "--force"}
-	for _, n := range lost[1:] { // the leader removes the old node of the first one, whose host has joined again
+	stale := lost
+	if m.addr[first] == lab.Addr(first).String() { // the leader knows the host by its address, and removes its old node
+		stale = lost[1:]
+	}
+	for _, n := range stale {
 		rm = append(rm, m.control("", "node", "inspect", n, "--format", "{{.ID}}"))
 	}
 	for _, n := range lost {
@@ -310,7 +314,7 @@ func (m *members) loseAll() {
 	m.start(first, true)
 	m.say("%s restores the backup", first)
 	m.must(first, "cluster", "restore", file)
-	if len(lost) > 1 {
+	if len(stale) > 0 {
 		m.control("", rm...)
 	}
 	for _, n := range m.awake(false, true) {
