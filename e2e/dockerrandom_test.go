@@ -287,7 +287,8 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 		w.engines[i].onEvents(&w.mu, func(m events.Message) { w.noteEvent(i, m) })
 		w.engines[i].gets(201, `POST /networks/create {"Name":"back","Driver":"overlay"}`)
 	}
-	for _, seed := range seeds.Take(t, 4) {
+	// The fixed seeds and the requests at the end bring out every difference that the manual lists.
+	for _, seed := range append([]uint64{0, 1, 2, 3}, seeds.Take(t, 2)...) {
 		w.random = rand.New(rand.NewPCG(seed, 0))
 		for range 100 {
 			w.step()
@@ -295,6 +296,13 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 		w.do("containers", "box1", "rm?force=1", "")
 		w.do("containers", "box2", "rm?force=1", "")
 	}
+	w.do("networks", "net3", "create", `{"Name":"net3"}`)
+	w.do("containers", "box1", "create", `{"Image":"`+whoamiImage+`","HostConfig":{"Dns":["192.0.2.254"]}}`)
+	w.do("containers", "box1", "start", "")
+	w.do("networks", "net3", "disconnect", `{"Container":"box1"}`)
+	w.do("networks", "net3", "connect", `{"Container":"box1","EndpointConfig":{"Aliases":["www"]}}`)
+	w.do("containers", "box1", "start", "")
+	w.do("containers", "box1", "rm?force=1", "")
 	labtest.Eventually(t, "the same events", w.sameEvents)
 	w.mu.Lock()
 	defer w.mu.Unlock()
