@@ -47,7 +47,10 @@ func (w *World) membership(a, b *node) {
 	*coming = notice{now, lives, w.now + d}
 	w.after(d, func() {
 		lists := func(of, about *node) bool { return of.daemon.gossip.others[about.at].listed }
-		if w.talks(a, b) != now || lives != [2]int{a.life, b.life} || now && !(lists(a, b) && lists(b, a)) {
+		// The end of a peer that is already unreachable does not restart its detection.
+		restarted := func(n *node, life int) bool { return n.daemon != nil && n.life != life }
+		outdated := w.talks(a, b) != now || restarted(a, lives[0]) || restarted(b, lives[1])
+		if outdated || now && !(lists(a, b) && lists(b, a)) {
 			return
 		}
 		for _, pair := range [][2]*node{{a, b}, {b, a}} {

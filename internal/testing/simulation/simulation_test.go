@@ -19,6 +19,8 @@ var failedOnce = []uint64{
 	89,  // a daemon that started in a small partition never considered unreachable nodes dead
 	104, // a published port led to a task that had just ended
 	108, // a node that had been unreachable stopped a task while its own ports still led to it
+
+	225635296, // the model of memberlist began its detection again when an unreachable node lost its power
 }
 
 // enough is the number of failed seeds after which no further ones are started.
