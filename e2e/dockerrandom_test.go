@@ -296,7 +296,7 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 		w.do("containers", "box1", "rm?force=1", "")
 		w.do("containers", "box2", "rm?force=1", "")
 	}
-	w.do("networks", "net3", "create", `{"Name":"net3"}`)
+	w.do("networks", "net3", "create", `{"Name":"net3","IPAM":{"Config":[{"Subnet":"10.7N.3.0/24"}]}}`)
 	w.do("containers", "box1", "create", `{"Image":"`+whoamiImage+`","HostConfig":{"Dns":["192.0.2.254"]}}`)
 	w.do("containers", "box1", "start", "")
 	w.do("networks", "net3", "disconnect", `{"Container":"box1"}`)
