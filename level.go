@@ -61,6 +61,9 @@ const (
 	ReplacedLevel = 5
 	// VolumeLevel is the level from which the managers know the nodes' volumes, and notice clones.
 	VolumeLevel = 5
+
+	// DecisionLevel is the level from which only a recorded decision changes the current copy of a volume.
+	DecisionLevel = 6
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower
