@@ -52,6 +52,7 @@ const (
 	CauseAwaitsNode   CauseCode = "awaits-node"     // the slot
 	CauseAwaitsUser   CauseCode = "awaits-decision" // the slot
 	CauseVolumeMoves  CauseCode = "volume-moves"
+	CauseVolumeLost   CauseCode = "volume-missing" // the volume
 )
 
 // These codes describe progress, and have no fix of their own.

@@ -248,6 +248,8 @@ type Service struct {
 	Previous *ServiceSpec // the spec that a rollback returns to
 	// Replaced is the spec before the last change, if Previous is another one. Only Docker's API shows it.
 	Replaced *ServiceSpec `json:"-" inspect:"-"`
+	// AwaitsCompanions lets the first tasks wait a moment for services that may share their new volumes.
+	AwaitsCompanions bool `json:"-" inspect:"-"`
 	// SpecVersion counts the changes of Spec. Each task has the version from which it was created.
 	SpecVersion uint64
 	VIPs        []VIP      // allocated

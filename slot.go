@@ -24,8 +24,10 @@ type Slot struct {
 	// Writes are the volumes on Node that the last task may change, and Reads its other ones. A job has only Reads,
 	// because it follows the data of other services.
 	Writes, Reads []string
-	// Released is set from a release until the next task has started.
+	// Released is set from a release until the next task has a node.
 	Released bool
+	// Carried is set if the slot has come to Node with another one, whose volumes it shares.
+	Carried bool
 }
 
 // AwaitsAddresses is the message of a task that gets the addresses of its predecessor when that has ended.

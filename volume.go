@@ -21,9 +21,26 @@ type VolumeReport struct {
 	// Written is the time of the last change to a file, or zero if that is unknown. It is not kept up to date while
 	// Writing is set, so that a busy volume causes no reports.
 	Written time.Time `json:",omitzero"`
-	// Generation orders the managers' choices among the copies of a volume. It is 0 if they have never chosen this one
-	// for a writer. The node stores it, so that managers that were restored from a backup learn of later choices.
+	// Generation is that of the last decision that made this copy the current one, or 0. Left is that of the last
+	// decision that put another in its place. The node stores both, so that restored managers learn of later decisions.
 	Generation uint64 `json:",omitzero"`
+	Left       uint64 `json:",omitzero"`
+	// Branch tells separate volumes of one name apart. Each branch has one current copy. The main one is "".
+	Branch string `json:",omitzero"`
+	// Loss is set if the data has vanished without a command, as with a disk that is not mounted. Each loss has its own
+	// number.
+	Loss uint64 `json:",omitzero"`
+}
+
+// LastDecision returns the generation of the last decision about the copy, or 0.
+func (r VolumeReport) LastDecision() uint64 { return max(r.Generation, r.Left) }
+
+// WithDecisionsOf returns the report with the decisions of another one.
+func (r VolumeReport) WithDecisionsOf(o VolumeReport) VolumeReport {
+	r.Generation = o.Generation
+	r.Left = o.Left
+	r.Branch = o.Branch
+	return r
 }
 
 // VolumeCopy is the managers' record of a volume on one node. Volumes of the same name on several nodes are called
@@ -39,7 +56,20 @@ type VolumeCopy struct {
 	// identifies the attempt, and becomes the generation of the new copy.
 	MovesTo NodeID `json:",omitzero"`
 	Move    uint64 `json:",omitzero"`
+	// Forgotten is the last Loss that a user has accepted.
+	Forgotten uint64 `json:",omitzero"`
+	// Restored is set if the record comes from a backup, until the node confirms it.
+	Restored bool `json:",omitzero"`
 }
+
+// Recorded reports whether the managers have ever decided about the copy.
+func (c VolumeCopy) Recorded() bool { return c.Generation != 0 || c.Outdated }
+
+// Current reports whether the copy is the one that the services of its branch use.
+func (c VolumeCopy) Current() bool { return c.Generation != 0 && !c.Outdated }
+
+// Lost reports whether the copy's data has vanished, and no user has accepted that.
+func (c VolumeCopy) Lost() bool { return c.Loss != 0 && c.Loss != c.Forgotten }
 
 // VolumeCopyID returns the id of a volume on a node.
 func VolumeCopyID(name string, node NodeID) string { return name + "@" + string(node) }
@@ -72,6 +102,9 @@ type VolumeUse struct {
 	Writes bool
 	// Follows is set if the task goes to the node with the volume's data. Otherwise each node has its own volume.
 	Follows bool
+	// Tracked is set if the managers record which copy the task uses. Beyond Follows, they do so for the first slot of
+	// several, because that one remains when the service is scaled down.
+	Tracked bool
 }
 
 // LocalVolumes returns the named volumes that are stored on the task's node, once for each mount.
@@ -107,7 +140,10 @@ func (s *ServiceSpec) VolumesOn(t Task, n Node) []VolumeUse {
 		elsewhere = expand(other, Node{ID: n.ID + "-", Description: d})
 	}
 	for i, u := range uses {
-		uses[i].Follows = t.Slot != 0 && u == elsewhere[i] && (!s.SpreadsVolumes() || u != nextSlot[i])
+		sameOnAllNodes := t.Slot != 0 && u == elsewhere[i]
+		perNode := s.SpreadsVolumes() && u == nextSlot[i]
+		uses[i].Follows = sameOnAllNodes && !perNode
+		uses[i].Tracked = sameOnAllNodes && (!perNode || t.Slot == 1)
 	}
 	return uses
 }

@@ -7,4 +7,6 @@ const (
 	VolumesInReport = 500
 	// FormerNodes is the number of earlier node ids by which a host that joins again finds its slots.
 	FormerNodes = 8
+	// Companions is the number of services that a client may announce with a new one, because they share volumes.
+	Companions = 256
 )

@@ -94,6 +94,7 @@ func ServiceToProto(s swarmnet.Service) *pb.Service {
 			Cause: CauseToProto(s.Update.Cause),
 		},
 	}
+	m.AwaitsCompanions = s.AwaitsCompanions
 	if s.Replaced != nil {
 		m.Replaced = ServiceSpecToProto(*s.Replaced)
 	}
@@ -155,6 +156,7 @@ func (d *decoder) service(m *pb.Service) swarmnet.Service {
 			SpecVersion: m.GetUpdate().GetSpecVersion(), Cause: CauseFromProto(m.GetUpdate().GetCause()),
 		},
 	}
+	s.AwaitsCompanions = m.GetAwaitsCompanions()
 	if m.GetReplaced() != nil {
 		s.Replaced = new(d.serviceSpec(m.GetReplaced()))
 	}

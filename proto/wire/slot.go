@@ -9,7 +9,7 @@ import (
 func SlotToProto(s swarmnet.Slot) *pb.Slot {
 	return &pb.Slot{
 		Id: s.ID, Meta: metaTo(s.Meta), Service: string(s.Service), Number: s.Number,
-		Node: string(s.Node), Used: s.Used, Writes: s.Writes, Reads: s.Reads, Released: s.Released,
+		Node: string(s.Node), Used: s.Used, Writes: s.Writes, Reads: s.Reads, Released: s.Released, Carried: s.Carried,
 		Addrs: each(s.Addrs, func(a swarmnet.SlotAddr) *pb.SlotAddr {
 			return &pb.SlotAddr{Network: string(a.Network), Addr: prefixTo(a.Addr)}
 		}),
@@ -23,7 +23,7 @@ func (d *decoder) slot(m *pb.Slot) swarmnet.Slot {
 	return swarmnet.Slot{
 		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Service: swarmnet.ServiceID(m.GetService()), Number: m.GetNumber(),
 		Node: swarmnet.NodeID(m.GetNode()), Used: m.GetUsed(),
-		Writes: m.GetWrites(), Reads: m.GetReads(), Released: m.GetReleased(),
+		Writes: m.GetWrites(), Reads: m.GetReads(), Released: m.GetReleased(), Carried: m.GetCarried(),
 		Addrs: each(m.GetAddrs(), func(a *pb.SlotAddr) swarmnet.SlotAddr {
 			addr := d.prefix("slot.addr", a.GetAddr())
 			return swarmnet.SlotAddr{Network: swarmnet.NetworkID(a.GetNetwork()), Addr: addr}

@@ -10,6 +10,7 @@ func VolumeReportToProto(r swarmnet.VolumeReport) *pb.VolumeReport {
 	return &pb.VolumeReport{
 		Name: r.Name, Missing: r.Missing, HasData: r.HasData, Writing: r.Writing, Writer: text(r.Writer),
 		Opened: timeTo(r.Opened), Written: timeTo(r.Written), Generation: r.Generation,
+		Left: r.Left, Branch: text(r.Branch), Loss: r.Loss,
 	}
 }
 
@@ -18,6 +19,7 @@ func (d *decoder) volumeReport(m *pb.VolumeReport) swarmnet.VolumeReport {
 		Name: m.GetName(), Missing: m.GetMissing(), HasData: m.GetHasData(), Writing: m.GetWriting(),
 		Writer: m.GetWriter(), Opened: d.time("volume.opened", m.GetOpened()),
 		Written: d.time("volume.written", m.GetWritten()), Generation: m.GetGeneration(),
+		Left: m.GetLeft(), Branch: m.GetBranch(), Loss: m.GetLoss(),
 	}
 }
 
@@ -37,7 +39,7 @@ func VolumeReportsFromProto(all []*pb.VolumeReport) ([]swarmnet.VolumeReport, er
 func VolumeCopyToProto(c swarmnet.VolumeCopy) *pb.VolumeCopy {
 	return &pb.VolumeCopy{
 		Id: c.ID, Meta: metaTo(c.Meta), Node: string(c.Node), Report: VolumeReportToProto(c.VolumeReport),
-		Outdated: c.Outdated, MovesTo: string(c.MovesTo), Move: c.Move,
+		Outdated: c.Outdated, MovesTo: string(c.MovesTo), Move: c.Move, Forgotten: c.Forgotten, Restored: c.Restored,
 	}
 }
 
@@ -51,5 +53,6 @@ func (d *decoder) volumeCopy(m *pb.VolumeCopy) swarmnet.VolumeCopy {
 		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Node: swarmnet.NodeID(m.GetNode()),
 		VolumeReport: d.volumeReport(m.GetReport()), Outdated: m.GetOutdated(),
 		MovesTo: swarmnet.NodeID(m.GetMovesTo()), Move: m.GetMove(),
+		Forgotten: m.GetForgotten(), Restored: m.GetRestored(),
 	}
 }

@@ -173,6 +173,8 @@ type Command struct {
 	//	*Command_SetTaskMessage
 	//	*Command_RemoveTask
 	//	*Command_GiveUpTask
+	//	*Command_DecideVolumes
+	//	*Command_ForgetVolume
 	//	*Command_CreateAttachment
 	//	*Command_RemoveAttachment
 	//	*Command_ReportUse
@@ -782,6 +784,24 @@ func (x *Command) GetGiveUpTask() *GiveUpTask {
 	return nil
 }
 
+func (x *Command) GetDecideVolumes() *DecideVolumes {
+	if x != nil {
+		if x, ok := x.Command.(*Command_DecideVolumes); ok {
+			return x.DecideVolumes
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetForgetVolume() *ForgetVolume {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ForgetVolume); ok {
+			return x.ForgetVolume
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetCreateAttachment() *CreateAttachment {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateAttachment); ok {
@@ -1121,6 +1141,14 @@ type Command_GiveUpTask struct {
 	GiveUpTask *GiveUpTask `protobuf:"bytes,57,opt,name=give_up_task,json=giveUpTask,proto3,oneof"`
 }
 
+type Command_DecideVolumes struct {
+	DecideVolumes *DecideVolumes `protobuf:"bytes,160,opt,name=decide_volumes,json=decideVolumes,proto3,oneof"`
+}
+
+type Command_ForgetVolume struct {
+	ForgetVolume *ForgetVolume `protobuf:"bytes,161,opt,name=forget_volume,json=forgetVolume,proto3,oneof"`
+}
+
 type Command_CreateAttachment struct {
 	CreateAttachment *CreateAttachment `protobuf:"bytes,60,opt,name=create_attachment,json=createAttachment,proto3,oneof"`
 }
@@ -1281,6 +1309,10 @@ func (*Command_SetTaskMessage) isCommand_Command() {}
 func (*Command_RemoveTask) isCommand_Command() {}
 
 func (*Command_GiveUpTask) isCommand_Command() {}
+
+func (*Command_DecideVolumes) isCommand_Command() {}
+
+func (*Command_ForgetVolume) isCommand_Command() {}
 
 func (*Command_CreateAttachment) isCommand_Command() {}
 
@@ -2706,8 +2738,9 @@ type ReleaseSlot struct {
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Slot    uint32                 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
 	// Empty: any node.
-	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	Stop          bool   `protobuf:"varint,4,opt,name=stop,proto3" json:"stop,omitempty"`
+	Node          string         `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Stop          bool           `protobuf:"varint,4,opt,name=stop,proto3" json:"stop,omitempty"`
+	Decision      *DecideVolumes `protobuf:"bytes,5,opt,name=decision,proto3" json:"decision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2770,6 +2803,193 @@ func (x *ReleaseSlot) GetStop() bool {
 	return false
 }
 
+func (x *ReleaseSlot) GetDecision() *DecideVolumes {
+	if x != nil {
+		return x.Decision
+	}
+	return nil
+}
+
+type DecideVolumes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Volumes       []*VolumeChoice        `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Carried       []string               `protobuf:"bytes,3,rep,name=carried,proto3" json:"carried,omitempty"`
+	Reserve       string                 `protobuf:"bytes,4,opt,name=reserve,proto3" json:"reserve,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecideVolumes) Reset() {
+	*x = DecideVolumes{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecideVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecideVolumes) ProtoMessage() {}
+
+func (x *DecideVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecideVolumes.ProtoReflect.Descriptor instead.
+func (*DecideVolumes) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *DecideVolumes) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *DecideVolumes) GetVolumes() []*VolumeChoice {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *DecideVolumes) GetCarried() []string {
+	if x != nil {
+		return x.Carried
+	}
+	return nil
+}
+
+func (x *DecideVolumes) GetReserve() string {
+	if x != nil {
+		return x.Reserve
+	}
+	return ""
+}
+
+type VolumeChoice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Branch        string                 `protobuf:"bytes,2,opt,name=branch,proto3" json:"branch,omitempty"`
+	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeChoice) Reset() {
+	*x = VolumeChoice{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeChoice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeChoice) ProtoMessage() {}
+
+func (x *VolumeChoice) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeChoice.ProtoReflect.Descriptor instead.
+func (*VolumeChoice) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *VolumeChoice) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VolumeChoice) GetBranch() string {
+	if x != nil {
+		return x.Branch
+	}
+	return ""
+}
+
+func (x *VolumeChoice) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+type ForgetVolume struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetVolume) Reset() {
+	*x = ForgetVolume{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetVolume) ProtoMessage() {}
+
+func (x *ForgetVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetVolume.ProtoReflect.Descriptor instead.
+func (*ForgetVolume) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ForgetVolume) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ForgetVolume) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 type RebalanceService struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2780,7 +3000,7 @@ type RebalanceService struct {
 
 func (x *RebalanceService) Reset() {
 	*x = RebalanceService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2792,7 +3012,7 @@ func (x *RebalanceService) String() string {
 func (*RebalanceService) ProtoMessage() {}
 
 func (x *RebalanceService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2805,7 +3025,7 @@ func (x *RebalanceService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceService.ProtoReflect.Descriptor instead.
 func (*RebalanceService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RebalanceService) GetId() string {
@@ -2835,7 +3055,7 @@ type PutSecret struct {
 
 func (x *PutSecret) Reset() {
 	*x = PutSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +3067,7 @@ func (x *PutSecret) String() string {
 func (*PutSecret) ProtoMessage() {}
 
 func (x *PutSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +3080,7 @@ func (x *PutSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecret.ProtoReflect.Descriptor instead.
 func (*PutSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PutSecret) GetSecret() *Secret {
@@ -2901,7 +3121,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2913,7 +3133,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2926,7 +3146,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -2955,7 +3175,7 @@ type UpdateFloating struct {
 
 func (x *UpdateFloating) Reset() {
 	*x = UpdateFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3187,7 @@ func (x *UpdateFloating) String() string {
 func (*UpdateFloating) ProtoMessage() {}
 
 func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3200,7 @@ func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloating.ProtoReflect.Descriptor instead.
 func (*UpdateFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UpdateFloating) GetId() string {
@@ -3015,7 +3235,7 @@ type MoveFloating struct {
 
 func (x *MoveFloating) Reset() {
 	*x = MoveFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3027,7 +3247,7 @@ func (x *MoveFloating) String() string {
 func (*MoveFloating) ProtoMessage() {}
 
 func (x *MoveFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3040,7 +3260,7 @@ func (x *MoveFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloating.ProtoReflect.Descriptor instead.
 func (*MoveFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MoveFloating) GetId() string {
@@ -3069,7 +3289,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3081,7 +3301,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3094,7 +3314,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BeginMove) GetVolumes() []string {
@@ -3136,7 +3356,7 @@ type EndMove struct {
 
 func (x *EndMove) Reset() {
 	*x = EndMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3148,7 +3368,7 @@ func (x *EndMove) String() string {
 func (*EndMove) ProtoMessage() {}
 
 func (x *EndMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3161,7 +3381,7 @@ func (x *EndMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMove.ProtoReflect.Descriptor instead.
 func (*EndMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *EndMove) GetFrom() string {
@@ -3197,7 +3417,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3429,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3442,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReportVolumes) GetNode() string {
@@ -3264,7 +3484,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3496,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3509,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -3324,7 +3544,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3336,7 +3556,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3349,7 +3569,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -3376,7 +3596,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3388,7 +3608,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3401,7 +3621,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -3428,7 +3648,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3660,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3673,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -3484,7 +3704,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3716,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3729,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -3554,7 +3774,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3566,7 +3786,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3579,7 +3799,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -3628,7 +3848,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3640,7 +3860,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3653,7 +3873,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -3687,7 +3907,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3699,7 +3919,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3712,7 +3932,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -3746,7 +3966,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3758,7 +3978,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3771,7 +3991,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -3821,7 +4041,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3833,7 +4053,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3846,7 +4066,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -3911,7 +4131,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3923,7 +4143,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3936,7 +4156,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -3971,7 +4191,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3983,7 +4203,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3996,7 +4216,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -4029,7 +4249,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4261,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4274,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -4094,7 +4314,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4106,7 +4326,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4119,7 +4339,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -4191,7 +4411,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4203,7 +4423,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4216,7 +4436,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -4471,7 +4691,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4483,7 +4703,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4496,7 +4716,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -4544,7 +4764,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4556,7 +4776,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4569,7 +4789,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -4619,7 +4839,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4631,7 +4851,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4644,7 +4864,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -4680,7 +4900,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4912,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4925,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -4733,7 +4953,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
 	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\x12'\n" +
 	"\n" +
-	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\xab#\n" +
+	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\xc0$\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -4810,7 +5030,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\vremove_task\x188 \x01(\tH\x00R\n" +
 	"removeTask\x12A\n" +
 	"\fgive_up_task\x189 \x01(\v2\x17.swarmnet.v1.GiveUpTaskB\x04\x90\xb5\x18\x04H\x00R\n" +
-	"giveUpTask\x12L\n" +
+	"giveUpTask\x12J\n" +
+	"\x0edecide_volumes\x18\xa0\x01 \x01(\v2\x1a.swarmnet.v1.DecideVolumesB\x04\x90\xb5\x18\x06H\x00R\rdecideVolumes\x12G\n" +
+	"\rforget_volume\x18\xa1\x01 \x01(\v2\x19.swarmnet.v1.ForgetVolumeB\x04\x90\xb5\x18\x06H\x00R\fforgetVolume\x12L\n" +
 	"\x11create_attachment\x18< \x01(\v2\x1d.swarmnet.v1.CreateAttachmentH\x00R\x10createAttachment\x12L\n" +
 	"\x11remove_attachment\x18= \x01(\v2\x1d.swarmnet.v1.RemoveAttachmentH\x00R\x10removeAttachment\x12=\n" +
 	"\n" +
@@ -4915,12 +5137,25 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fSetUpdateStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x121\n" +
-	"\x06status\x18\x03 \x01(\v2\x19.swarmnet.v1.UpdateStatusR\x06status\"i\n" +
+	"\x06status\x18\x03 \x01(\v2\x19.swarmnet.v1.UpdateStatusR\x06status\"\xa7\x01\n" +
 	"\vReleaseSlot\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x18\n" +
-	"\x04stop\x18\x04 \x01(\bB\x04\x90\xb5\x18\x05R\x04stop\"8\n" +
+	"\x04stop\x18\x04 \x01(\bB\x04\x90\xb5\x18\x05R\x04stop\x12<\n" +
+	"\bdecision\x18\x05 \x01(\v2\x1a.swarmnet.v1.DecideVolumesB\x04\x90\xb5\x18\x06R\bdecision\"\x8c\x01\n" +
+	"\rDecideVolumes\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
+	"\avolumes\x18\x02 \x03(\v2\x19.swarmnet.v1.VolumeChoiceR\avolumes\x12\x18\n" +
+	"\acarried\x18\x03 \x03(\tR\acarried\x12\x18\n" +
+	"\areserve\x18\x04 \x01(\tR\areserve\"P\n" +
+	"\fVolumeChoice\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06branch\x18\x02 \x01(\tR\x06branch\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\"6\n" +
+	"\fForgetVolume\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"8\n" +
 	"\x10RebalanceService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"\x9c\x01\n" +
@@ -5080,7 +5315,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -5109,85 +5344,88 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*AllocateService)(nil),       // 24: swarmnet.v1.AllocateService
 	(*SetUpdateStatus)(nil),       // 25: swarmnet.v1.SetUpdateStatus
 	(*ReleaseSlot)(nil),           // 26: swarmnet.v1.ReleaseSlot
-	(*RebalanceService)(nil),      // 27: swarmnet.v1.RebalanceService
-	(*PutSecret)(nil),             // 28: swarmnet.v1.PutSecret
-	(*RemoveSecret)(nil),          // 29: swarmnet.v1.RemoveSecret
-	(*UpdateFloating)(nil),        // 30: swarmnet.v1.UpdateFloating
-	(*MoveFloating)(nil),          // 31: swarmnet.v1.MoveFloating
-	(*BeginMove)(nil),             // 32: swarmnet.v1.BeginMove
-	(*EndMove)(nil),               // 33: swarmnet.v1.EndMove
-	(*ReportVolumes)(nil),         // 34: swarmnet.v1.ReportVolumes
-	(*ReportFloating)(nil),        // 35: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 36: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 37: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 38: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 39: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 40: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 41: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 42: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 43: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 44: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 45: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 46: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 47: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 48: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 49: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 50: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 51: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 52: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 53: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 54: google.protobuf.Timestamp
-	(*Origin)(nil),                // 55: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 56: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 57: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 58: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 59: swarmnet.v1.Node
-	(*Network)(nil),               // 60: swarmnet.v1.Network
-	(*Service)(nil),               // 61: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 62: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 63: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 64: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 65: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 66: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 67: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 68: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 69: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 70: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 71: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 72: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 73: swarmnet.v1.PeerPath
-	(*Prefix)(nil),                // 74: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 75: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 76: swarmnet.v1.IPAMConfig
-	(*ServiceSpec)(nil),           // 77: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 78: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 79: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 80: swarmnet.v1.UpdateStatus
-	(*Secret)(nil),                // 81: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 82: swarmnet.v1.FloatingSpec
-	(*VolumeReport)(nil),          // 83: swarmnet.v1.VolumeReport
-	(*FloatingReport)(nil),        // 84: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 85: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 86: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 87: swarmnet.v1.TaskStatus
-	(*Cause)(nil),                 // 88: swarmnet.v1.Cause
-	(*NetworkAttachment)(nil),     // 89: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 90: google.protobuf.Duration
-	(*Slot)(nil),                  // 91: swarmnet.v1.Slot
-	(*VolumeCopy)(nil),            // 92: swarmnet.v1.VolumeCopy
+	(*DecideVolumes)(nil),         // 27: swarmnet.v1.DecideVolumes
+	(*VolumeChoice)(nil),          // 28: swarmnet.v1.VolumeChoice
+	(*ForgetVolume)(nil),          // 29: swarmnet.v1.ForgetVolume
+	(*RebalanceService)(nil),      // 30: swarmnet.v1.RebalanceService
+	(*PutSecret)(nil),             // 31: swarmnet.v1.PutSecret
+	(*RemoveSecret)(nil),          // 32: swarmnet.v1.RemoveSecret
+	(*UpdateFloating)(nil),        // 33: swarmnet.v1.UpdateFloating
+	(*MoveFloating)(nil),          // 34: swarmnet.v1.MoveFloating
+	(*BeginMove)(nil),             // 35: swarmnet.v1.BeginMove
+	(*EndMove)(nil),               // 36: swarmnet.v1.EndMove
+	(*ReportVolumes)(nil),         // 37: swarmnet.v1.ReportVolumes
+	(*ReportFloating)(nil),        // 38: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 39: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 40: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 41: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 42: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 43: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 44: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 45: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 46: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 47: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 48: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 49: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 50: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 51: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 52: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 53: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 54: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 55: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 56: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 57: google.protobuf.Timestamp
+	(*Origin)(nil),                // 58: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 59: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 60: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 61: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 62: swarmnet.v1.Node
+	(*Network)(nil),               // 63: swarmnet.v1.Network
+	(*Service)(nil),               // 64: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 65: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 66: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 67: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 68: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 69: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 70: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 71: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 72: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 73: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 74: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 75: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 76: swarmnet.v1.PeerPath
+	(*Prefix)(nil),                // 77: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 78: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 79: swarmnet.v1.IPAMConfig
+	(*ServiceSpec)(nil),           // 80: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 81: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 82: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 83: swarmnet.v1.UpdateStatus
+	(*Secret)(nil),                // 84: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 85: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 86: swarmnet.v1.VolumeReport
+	(*FloatingReport)(nil),        // 87: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 88: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 89: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 90: swarmnet.v1.TaskStatus
+	(*Cause)(nil),                 // 91: swarmnet.v1.Cause
+	(*NetworkAttachment)(nil),     // 92: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 93: google.protobuf.Duration
+	(*Slot)(nil),                  // 94: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 95: swarmnet.v1.VolumeCopy
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	54,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	57,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	55,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	56,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	57,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	58,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	59,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	60,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,   // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,   // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	58,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	61,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,   // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,   // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	59,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	62,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,   // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,   // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,   // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -5200,99 +5438,103 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18,  // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14,  // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16,  // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	60,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	63,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19,  // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
 	20,  // 25: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
 	21,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
-	61,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	64,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	22,  // 28: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
 	23,  // 29: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
 	24,  // 30: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
 	25,  // 31: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
 	26,  // 32: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
-	27,  // 33: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	28,  // 34: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
-	29,  // 35: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	62,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
-	30,  // 37: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
-	31,  // 38: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	35,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
-	34,  // 40: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
-	32,  // 41: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
-	33,  // 42: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
-	63,  // 43: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	37,  // 44: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	38,  // 45: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	39,  // 46: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	40,  // 47: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	41,  // 48: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	36,  // 49: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	44,  // 50: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	45,  // 51: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	42,  // 52: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	46,  // 53: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	64,  // 54: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,   // 55: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	57,  // 56: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	65,  // 57: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	59,  // 58: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	66,  // 59: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	67,  // 60: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	68,  // 61: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	68,  // 62: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	69,  // 63: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	65,  // 64: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	70,  // 65: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	71,  // 66: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	72,  // 67: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	73,  // 68: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
-	54,  // 69: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	74,  // 70: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	75,  // 71: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	76,  // 72: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	74,  // 73: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	74,  // 74: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	77,  // 75: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	78,  // 76: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	79,  // 77: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	80,  // 78: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	81,  // 79: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	82,  // 80: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	83,  // 81: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	84,  // 82: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	54,  // 83: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	85,  // 84: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	86,  // 85: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	87,  // 86: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	88,  // 87: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	43,  // 88: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	63,  // 89: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	85,  // 90: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	89,  // 91: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	90,  // 92: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	89,  // 93: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	48,  // 94: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	50,  // 95: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	56,  // 96: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	59,  // 97: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	60,  // 98: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	61,  // 99: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	63,  // 100: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	85,  // 101: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	51,  // 102: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	52,  // 103: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	53,  // 104: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	64,  // 105: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	91,  // 106: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	81,  // 107: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	62,  // 108: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	92,  // 109: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	47,  // 110: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	111, // [111:111] is the sub-list for method output_type
-	111, // [111:111] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	30,  // 33: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
+	31,  // 34: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
+	32,  // 35: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
+	65,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	33,  // 37: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
+	34,  // 38: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
+	38,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	37,  // 40: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
+	35,  // 41: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
+	36,  // 42: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
+	66,  // 43: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	40,  // 44: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	41,  // 45: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	42,  // 46: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	43,  // 47: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	44,  // 48: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	39,  // 49: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	27,  // 50: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
+	29,  // 51: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
+	47,  // 52: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	48,  // 53: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	45,  // 54: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	49,  // 55: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	67,  // 56: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,   // 57: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	60,  // 58: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	68,  // 59: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	62,  // 60: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	69,  // 61: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	70,  // 62: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	71,  // 63: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	71,  // 64: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	72,  // 65: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	68,  // 66: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	73,  // 67: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	74,  // 68: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	75,  // 69: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	76,  // 70: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
+	57,  // 71: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	77,  // 72: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	78,  // 73: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	79,  // 74: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	77,  // 75: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	77,  // 76: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	80,  // 77: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	81,  // 78: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	82,  // 79: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	83,  // 80: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	27,  // 81: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	28,  // 82: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	84,  // 83: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	85,  // 84: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	86,  // 85: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	87,  // 86: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	57,  // 87: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	88,  // 88: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	89,  // 89: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	90,  // 90: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	91,  // 91: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	46,  // 92: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	66,  // 93: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	88,  // 94: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	92,  // 95: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	93,  // 96: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	92,  // 97: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	51,  // 98: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	53,  // 99: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	59,  // 100: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	62,  // 101: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	63,  // 102: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	64,  // 103: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	66,  // 104: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	88,  // 105: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	54,  // 106: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	55,  // 107: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	56,  // 108: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	67,  // 109: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	94,  // 110: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	84,  // 111: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	65,  // 112: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	95,  // 113: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	50,  // 114: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	115, // [115:115] is the sub-list for method output_type
+	115, // [115:115] is the sub-list for method input_type
+	115, // [115:115] is the sub-list for extension type_name
+	115, // [115:115] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -5369,6 +5611,8 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_SetTaskMessage)(nil),
 		(*Command_RemoveTask)(nil),
 		(*Command_GiveUpTask)(nil),
+		(*Command_DecideVolumes)(nil),
+		(*Command_ForgetVolume)(nil),
 		(*Command_CreateAttachment)(nil),
 		(*Command_RemoveAttachment)(nil),
 		(*Command_ReportUse)(nil),
@@ -5379,7 +5623,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[49].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[52].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -5402,7 +5646,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

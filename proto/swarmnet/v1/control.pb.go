@@ -1874,7 +1874,12 @@ type CreateServiceRequest struct {
 	// Settings of the service.
 	Spec *ServiceSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	// Login for the registry of its image, as in SetServiceLogin. Absent: each node uses its own.
-	Login         *RegistryLogin `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"`
+	Login *RegistryLogin `protobuf:"bytes,2,opt,name=login,proto3" json:"login,omitempty"`
+	// Services that the client is about to store, and that share volumes with this one or with each other. New volumes
+	// are placed on a node that suits them all. Only modes, replicas, mounts and placements count. At most 256.
+	Companions []*ServiceSpec `protobuf:"bytes,3,rep,name=companions,proto3" json:"companions,omitempty"`
+	// More services of its stack may follow, which the client cannot name. New volumes wait a moment for them.
+	MoreMayFollow bool `protobuf:"varint,4,opt,name=more_may_follow,json=moreMayFollow,proto3" json:"more_may_follow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1921,6 +1926,20 @@ func (x *CreateServiceRequest) GetLogin() *RegistryLogin {
 		return x.Login
 	}
 	return nil
+}
+
+func (x *CreateServiceRequest) GetCompanions() []*ServiceSpec {
+	if x != nil {
+		return x.Companions
+	}
+	return nil
+}
+
+func (x *CreateServiceRequest) GetMoreMayFollow() bool {
+	if x != nil {
+		return x.MoreMayFollow
+	}
+	return false
 }
 
 type UpdateServiceRequest struct {
@@ -3593,10 +3612,14 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x1aMoveFloatingAddressRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"\x1f\n" +
-	"\x1dRemoveFloatingAddressResponse\"v\n" +
+	"\x1dRemoveFloatingAddressResponse\"\xd8\x01\n" +
 	"\x14CreateServiceRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x120\n" +
-	"\x05login\x18\x02 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\xad\x01\n" +
+	"\x05login\x18\x02 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\x128\n" +
+	"\n" +
+	"companions\x18\x03 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\n" +
+	"companions\x12&\n" +
+	"\x0fmore_may_follow\x18\x04 \x01(\bR\rmoreMayFollow\"\xad\x01\n" +
 	"\x14UpdateServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
@@ -3712,7 +3735,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\xdd\x1e\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\xbd\x1f\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -3739,7 +3762,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
 	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12p\n" +
-	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12U\n" +
+	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
+	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
 	"\tFindPaths\x12\x1d.swarmnet.v1.FindPathsRequest\x1a\x1e.swarmnet.v1.FindPathsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12m\n" +
 	"\x11RebalanceServices\x12%.swarmnet.v1.RebalanceServicesRequest\x1a&.swarmnet.v1.RebalanceServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
@@ -3860,18 +3884,20 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*Origin)(nil),                        // 78: swarmnet.v1.Origin
 	(*Sandbox)(nil),                       // 79: swarmnet.v1.Sandbox
 	(*ListClusterVolumesRequest)(nil),     // 80: swarmnet.v1.ListClusterVolumesRequest
-	(*FindPathsRequest)(nil),              // 81: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 82: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 83: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 84: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 85: swarmnet.v1.NodeDiff
-	(*ListClusterVolumesResponse)(nil),    // 86: swarmnet.v1.ListClusterVolumesResponse
-	(*FindPathsResponse)(nil),             // 87: swarmnet.v1.FindPathsResponse
-	(*PutSecretResponse)(nil),             // 88: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 89: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 90: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 91: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 92: swarmnet.v1.SetServiceLoginResponse
+	(*ForgetVolumeRequest)(nil),           // 81: swarmnet.v1.ForgetVolumeRequest
+	(*FindPathsRequest)(nil),              // 82: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 83: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 84: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 85: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 86: swarmnet.v1.NodeDiff
+	(*ListClusterVolumesResponse)(nil),    // 87: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 88: swarmnet.v1.ForgetVolumeResponse
+	(*FindPathsResponse)(nil),             // 89: swarmnet.v1.FindPathsResponse
+	(*PutSecretResponse)(nil),             // 90: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 91: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 92: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 93: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 94: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	4,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
@@ -3902,132 +3928,135 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	53,  // 25: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
 	67,  // 26: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
 	68,  // 27: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	67,  // 28: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	53,  // 29: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	69,  // 30: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	51,  // 31: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	55,  // 32: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	20,  // 33: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
-	24,  // 34: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	70,  // 35: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
-	32,  // 36: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
-	33,  // 37: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	71,  // 38: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
-	0,   // 39: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
-	40,  // 40: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	72,  // 41: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	72,  // 42: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	73,  // 43: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	74,  // 44: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	75,  // 45: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	76,  // 46: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	76,  // 47: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	72,  // 48: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	72,  // 49: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	72,  // 50: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	77,  // 51: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	59,  // 52: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	62,  // 53: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	51,  // 54: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	75,  // 55: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	76,  // 56: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	66,  // 57: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	78,  // 58: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	49,  // 59: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	79,  // 60: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	5,   // 61: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	6,   // 62: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	7,   // 63: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	9,   // 64: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 65: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	12,  // 66: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	14,  // 67: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 68: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	17,  // 69: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 70: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 71: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 72: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	20,  // 73: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	21,  // 74: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 75: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	24,  // 76: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 77: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	32,  // 78: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	33,  // 79: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,   // 80: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	80,  // 81: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	81,  // 82: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 83: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 84: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	34,  // 85: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 86: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	36,  // 87: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 88: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	26,  // 89: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	27,  // 90: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 91: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	29,  // 92: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	30,  // 93: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 94: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	70,  // 95: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	82,  // 96: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	83,  // 97: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	84,  // 98: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	71,  // 99: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	38,  // 100: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	41,  // 101: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	43,  // 102: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	45,  // 103: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	47,  // 104: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	77,  // 105: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	77,  // 106: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	8,   // 107: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	10,  // 108: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	11,  // 109: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	13,  // 110: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	16,  // 111: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	59,  // 112: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	59,  // 113: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	59,  // 114: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	19,  // 115: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	85,  // 116: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	62,  // 117: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	22,  // 118: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	62,  // 119: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	62,  // 120: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	25,  // 121: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	51,  // 122: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	51,  // 123: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	51,  // 124: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	86,  // 125: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	87,  // 126: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 127: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	51,  // 128: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	35,  // 129: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	51,  // 130: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	51,  // 131: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	37,  // 132: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	66,  // 133: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	28,  // 134: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	66,  // 135: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	66,  // 136: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	66,  // 137: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	31,  // 138: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	88,  // 139: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	89,  // 140: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	90,  // 141: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	91,  // 142: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	92,  // 143: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	39,  // 144: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	42,  // 145: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	44,  // 146: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	46,  // 147: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	48,  // 148: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	105, // [105:149] is the sub-list for method output_type
-	61,  // [61:105] is the sub-list for method input_type
-	61,  // [61:61] is the sub-list for extension type_name
-	61,  // [61:61] is the sub-list for extension extendee
-	0,   // [0:61] is the sub-list for field type_name
+	67,  // 28: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
+	67,  // 29: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	53,  // 30: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	69,  // 31: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	51,  // 32: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	55,  // 33: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	20,  // 34: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
+	24,  // 35: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
+	70,  // 36: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	32,  // 37: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
+	33,  // 38: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
+	71,  // 39: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	0,   // 40: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
+	40,  // 41: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
+	72,  // 42: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	72,  // 43: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	73,  // 44: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	74,  // 45: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	75,  // 46: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	76,  // 47: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	76,  // 48: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	72,  // 49: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	72,  // 50: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	72,  // 51: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	77,  // 52: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	59,  // 53: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	62,  // 54: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	51,  // 55: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	75,  // 56: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	76,  // 57: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	66,  // 58: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	78,  // 59: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	49,  // 60: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	79,  // 61: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	5,   // 62: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	6,   // 63: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	7,   // 64: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	9,   // 65: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 66: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	12,  // 67: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	14,  // 68: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 69: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	17,  // 70: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 71: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 72: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 73: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	20,  // 74: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	21,  // 75: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 76: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	24,  // 77: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 78: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	32,  // 79: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	33,  // 80: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,   // 81: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	80,  // 82: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	81,  // 83: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	82,  // 84: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 85: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 86: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	34,  // 87: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 88: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 89: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 90: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	26,  // 91: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	27,  // 92: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 93: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	29,  // 94: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	30,  // 95: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 96: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	70,  // 97: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	83,  // 98: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	84,  // 99: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	85,  // 100: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	71,  // 101: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	38,  // 102: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	41,  // 103: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	43,  // 104: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	45,  // 105: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	47,  // 106: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	77,  // 107: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	77,  // 108: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	8,   // 109: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	10,  // 110: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	11,  // 111: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	13,  // 112: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	16,  // 113: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	59,  // 114: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	59,  // 115: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	59,  // 116: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	19,  // 117: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	86,  // 118: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	62,  // 119: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	22,  // 120: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	62,  // 121: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	62,  // 122: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	25,  // 123: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	51,  // 124: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	51,  // 125: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	51,  // 126: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	87,  // 127: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	88,  // 128: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	89,  // 129: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 130: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	51,  // 131: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	35,  // 132: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	51,  // 133: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	51,  // 134: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	37,  // 135: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	66,  // 136: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	28,  // 137: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	66,  // 138: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	66,  // 139: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	66,  // 140: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	31,  // 141: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	90,  // 142: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	91,  // 143: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	92,  // 144: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	93,  // 145: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	94,  // 146: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	39,  // 147: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	42,  // 148: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	44,  // 149: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	46,  // 150: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	48,  // 151: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	107, // [107:152] is the sub-list for method output_type
+	62,  // [62:107] is the sub-list for method input_type
+	62,  // [62:62] is the sub-list for extension type_name
+	62,  // [62:62] is the sub-list for extension extendee
+	0,   // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }

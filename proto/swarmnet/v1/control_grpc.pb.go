@@ -40,6 +40,7 @@ const (
 	Control_UpdateService_FullMethodName         = "/swarmnet.v1.Control/UpdateService"
 	Control_ReleaseSlot_FullMethodName           = "/swarmnet.v1.Control/ReleaseSlot"
 	Control_ListClusterVolumes_FullMethodName    = "/swarmnet.v1.Control/ListClusterVolumes"
+	Control_ForgetVolume_FullMethodName          = "/swarmnet.v1.Control/ForgetVolume"
 	Control_FindPaths_FullMethodName             = "/swarmnet.v1.Control/FindPaths"
 	Control_RebalanceServices_FullMethodName     = "/swarmnet.v1.Control/RebalanceServices"
 	Control_RollbackService_FullMethodName       = "/swarmnet.v1.Control/RollbackService"
@@ -145,10 +146,13 @@ type ControlClient interface {
 	CreateService(ctx context.Context, in *CreateServiceRequest, opts ...grpc.CallOption) (*Service, error)
 	// UpdateService changes the spec of a service. If the tasks must change, they are replaced as in ServiceSpec.update.
 	UpdateService(ctx context.Context, in *UpdateServiceRequest, opts ...grpc.CallOption) (*Service, error)
-	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there.
+	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there. Slots
+	// that share its volumes go with it. The warnings of the status name them.
 	ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest, opts ...grpc.CallOption) (*Service, error)
 	// ListClusterVolumes returns the volumes of all nodes.
 	ListClusterVolumes(ctx context.Context, in *ListClusterVolumesRequest, opts ...grpc.CallOption) (*ListClusterVolumesResponse, error)
+	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
+	ForgetVolume(ctx context.Context, in *ForgetVolumeRequest, opts ...grpc.CallOption) (*ForgetVolumeResponse, error)
 	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts.
 	FindPaths(ctx context.Context, in *FindPathsRequest, opts ...grpc.CallOption) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
@@ -420,6 +424,16 @@ func (c *controlClient) ListClusterVolumes(ctx context.Context, in *ListClusterV
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListClusterVolumesResponse)
 	err := c.cc.Invoke(ctx, Control_ListClusterVolumes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ForgetVolume(ctx context.Context, in *ForgetVolumeRequest, opts ...grpc.CallOption) (*ForgetVolumeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ForgetVolumeResponse)
+	err := c.cc.Invoke(ctx, Control_ForgetVolume_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -757,10 +771,13 @@ type ControlServer interface {
 	CreateService(context.Context, *CreateServiceRequest) (*Service, error)
 	// UpdateService changes the spec of a service. If the tasks must change, they are replaced as in ServiceSpec.update.
 	UpdateService(context.Context, *UpdateServiceRequest) (*Service, error)
-	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there.
+	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there. Slots
+	// that share its volumes go with it. The warnings of the status name them.
 	ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error)
 	// ListClusterVolumes returns the volumes of all nodes.
 	ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error)
+	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
+	ForgetVolume(context.Context, *ForgetVolumeRequest) (*ForgetVolumeResponse, error)
 	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts.
 	FindPaths(context.Context, *FindPathsRequest) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
@@ -890,6 +907,9 @@ func (UnimplementedControlServer) ReleaseSlot(context.Context, *ReleaseSlotReque
 }
 func (UnimplementedControlServer) ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListClusterVolumes not implemented")
+}
+func (UnimplementedControlServer) ForgetVolume(context.Context, *ForgetVolumeRequest) (*ForgetVolumeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ForgetVolume not implemented")
 }
 func (UnimplementedControlServer) FindPaths(context.Context, *FindPathsRequest) (*FindPathsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindPaths not implemented")
@@ -1355,6 +1375,24 @@ func _Control_ListClusterVolumes_Handler(srv interface{}, ctx context.Context, d
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).ListClusterVolumes(ctx, req.(*ListClusterVolumesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ForgetVolume_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForgetVolumeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ForgetVolume(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ForgetVolume_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ForgetVolume(ctx, req.(*ForgetVolumeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1838,6 +1876,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListClusterVolumes",
 			Handler:    _Control_ListClusterVolumes_Handler,
+		},
+		{
+			MethodName: "ForgetVolume",
+			Handler:    _Control_ForgetVolume_Handler,
 		},
 		{
 			MethodName: "FindPaths",

@@ -142,6 +142,50 @@ func (x *VolumeReports) GetComplete() bool {
 	return false
 }
 
+type VolumeRecords struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Copies        []*VolumeCopy          `protobuf:"bytes,1,rep,name=copies,proto3" json:"copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeRecords) Reset() {
+	*x = VolumeRecords{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeRecords) ProtoMessage() {}
+
+func (x *VolumeRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeRecords.ProtoReflect.Descriptor instead.
+func (*VolumeRecords) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VolumeRecords) GetCopies() []*VolumeCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
 type VolumeSizes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Bytes by name. A volume that could not be measured in time is left out.
@@ -152,7 +196,7 @@ type VolumeSizes struct {
 
 func (x *VolumeSizes) Reset() {
 	*x = VolumeSizes{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -164,7 +208,7 @@ func (x *VolumeSizes) String() string {
 func (*VolumeSizes) ProtoMessage() {}
 
 func (x *VolumeSizes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -177,7 +221,7 @@ func (x *VolumeSizes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSizes.ProtoReflect.Descriptor instead.
 func (*VolumeSizes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *VolumeSizes) GetSizes() map[string]uint64 {
@@ -196,7 +240,7 @@ type ReportUseRequest struct {
 
 func (x *ReportUseRequest) Reset() {
 	*x = ReportUseRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -208,7 +252,7 @@ func (x *ReportUseRequest) String() string {
 func (*ReportUseRequest) ProtoMessage() {}
 
 func (x *ReportUseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -221,7 +265,7 @@ func (x *ReportUseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUseRequest.ProtoReflect.Descriptor instead.
 func (*ReportUseRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReportUseRequest) GetUse() *AddressUse {
@@ -241,7 +285,7 @@ type ReportUseResponse struct {
 
 func (x *ReportUseResponse) Reset() {
 	*x = ReportUseResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -253,7 +297,7 @@ func (x *ReportUseResponse) String() string {
 func (*ReportUseResponse) ProtoMessage() {}
 
 func (x *ReportUseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -266,7 +310,7 @@ func (x *ReportUseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUseResponse.ProtoReflect.Descriptor instead.
 func (*ReportUseResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReportUseResponse) GetWanted() bool {
@@ -296,7 +340,7 @@ type AttachRequest struct {
 
 func (x *AttachRequest) Reset() {
 	*x = AttachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +352,7 @@ func (x *AttachRequest) String() string {
 func (*AttachRequest) ProtoMessage() {}
 
 func (x *AttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +365,7 @@ func (x *AttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachRequest.ProtoReflect.Descriptor instead.
 func (*AttachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AttachRequest) GetSandbox() string {
@@ -376,7 +420,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +432,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +445,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DrainRequest) GetSandbox() string {
@@ -421,7 +465,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -433,7 +477,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -446,7 +490,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DrainResponse) GetSilent() []string {
@@ -468,7 +512,7 @@ type AttachResponse struct {
 
 func (x *AttachResponse) Reset() {
 	*x = AttachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -480,7 +524,7 @@ func (x *AttachResponse) String() string {
 func (*AttachResponse) ProtoMessage() {}
 
 func (x *AttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -493,7 +537,7 @@ func (x *AttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachResponse.ProtoReflect.Descriptor instead.
 func (*AttachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AttachResponse) GetNetwork() *Network {
@@ -529,7 +573,7 @@ type DetachRequest struct {
 
 func (x *DetachRequest) Reset() {
 	*x = DetachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +585,7 @@ func (x *DetachRequest) String() string {
 func (*DetachRequest) ProtoMessage() {}
 
 func (x *DetachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +598,7 @@ func (x *DetachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachRequest.ProtoReflect.Descriptor instead.
 func (*DetachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DetachRequest) GetSandbox() string {
@@ -581,7 +625,7 @@ type DetachResponse struct {
 
 func (x *DetachResponse) Reset() {
 	*x = DetachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +637,7 @@ func (x *DetachResponse) String() string {
 func (*DetachResponse) ProtoMessage() {}
 
 func (x *DetachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +650,7 @@ func (x *DetachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachResponse.ProtoReflect.Descriptor instead.
 func (*DetachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DetachResponse) GetRevision() uint64 {
@@ -637,7 +681,7 @@ type AgentMessage struct {
 
 func (x *AgentMessage) Reset() {
 	*x = AgentMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +693,7 @@ func (x *AgentMessage) String() string {
 func (*AgentMessage) ProtoMessage() {}
 
 func (x *AgentMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +706,7 @@ func (x *AgentMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentMessage.ProtoReflect.Descriptor instead.
 func (*AgentMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AgentMessage) GetMessage() isAgentMessage_Message {
@@ -827,7 +871,7 @@ type FloatingReports struct {
 
 func (x *FloatingReports) Reset() {
 	*x = FloatingReports{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +883,7 @@ func (x *FloatingReports) String() string {
 func (*FloatingReports) ProtoMessage() {}
 
 func (x *FloatingReports) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +896,7 @@ func (x *FloatingReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReports.ProtoReflect.Descriptor instead.
 func (*FloatingReports) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FloatingReports) GetReports() []*FloatingReport {
@@ -879,7 +923,7 @@ type FloatingAnswer struct {
 
 func (x *FloatingAnswer) Reset() {
 	*x = FloatingAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +935,7 @@ func (x *FloatingAnswer) String() string {
 func (*FloatingAnswer) ProtoMessage() {}
 
 func (x *FloatingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +948,7 @@ func (x *FloatingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAnswer.ProtoReflect.Descriptor instead.
 func (*FloatingAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FloatingAnswer) GetInterface() string {
@@ -952,7 +996,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1008,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1021,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Hello) GetDescription() *NodeDescription {
@@ -1023,7 +1067,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1079,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1092,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
 }
 
 type TaskStatuses struct {
@@ -1060,7 +1104,7 @@ type TaskStatuses struct {
 
 func (x *TaskStatuses) Reset() {
 	*x = TaskStatuses{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1116,7 @@ func (x *TaskStatuses) String() string {
 func (*TaskStatuses) ProtoMessage() {}
 
 func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1129,7 @@ func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatuses.ProtoReflect.Descriptor instead.
 func (*TaskStatuses) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TaskStatuses) GetUpdates() []*TaskStatusUpdate {
@@ -1106,7 +1150,7 @@ type TaskStatusUpdate struct {
 
 func (x *TaskStatusUpdate) Reset() {
 	*x = TaskStatusUpdate{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1162,7 @@ func (x *TaskStatusUpdate) String() string {
 func (*TaskStatusUpdate) ProtoMessage() {}
 
 func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1175,7 @@ func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatusUpdate.ProtoReflect.Descriptor instead.
 func (*TaskStatusUpdate) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TaskStatusUpdate) GetTask() string {
@@ -1156,7 +1200,7 @@ type Resync struct {
 
 func (x *Resync) Reset() {
 	*x = Resync{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1212,7 @@ func (x *Resync) String() string {
 func (*Resync) ProtoMessage() {}
 
 func (x *Resync) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1225,7 @@ func (x *Resync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resync.ProtoReflect.Descriptor instead.
 func (*Resync) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 // DegradedPorts reports the parts of the desired state that the node cannot apply.
@@ -1199,7 +1243,7 @@ type DegradedPorts struct {
 
 func (x *DegradedPorts) Reset() {
 	*x = DegradedPorts{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1255,7 @@ func (x *DegradedPorts) String() string {
 func (*DegradedPorts) ProtoMessage() {}
 
 func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1268,7 @@ func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedPorts.ProtoReflect.Descriptor instead.
 func (*DegradedPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DegradedPorts) GetPorts() []*DegradedPort {
@@ -1258,7 +1302,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1270,7 +1314,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1283,7 +1327,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Applied) GetRevision() uint64 {
@@ -1303,6 +1347,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Delta
 	//	*ManagerMessage_StatusesCommitted
 	//	*ManagerMessage_Question
+	//	*ManagerMessage_Volumes
 	Message       isManagerMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1310,7 +1355,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1367,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1380,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ManagerMessage) GetMessage() isManagerMessage_Message {
@@ -1390,6 +1435,15 @@ func (x *ManagerMessage) GetQuestion() *Question {
 	return nil
 }
 
+func (x *ManagerMessage) GetVolumes() *VolumeRecords {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_Volumes); ok {
+			return x.Volumes
+		}
+	}
+	return nil
+}
+
 type isManagerMessage_Message interface {
 	isManagerMessage_Message()
 }
@@ -1419,6 +1473,11 @@ type ManagerMessage_Question struct {
 	Question *Question `protobuf:"bytes,5,opt,name=question,proto3,oneof"`
 }
 
+type ManagerMessage_Volumes struct {
+	// Has decisions about volumes that the node has not stored yet.
+	Volumes *VolumeRecords `protobuf:"bytes,6,opt,name=volumes,proto3,oneof"`
+}
+
 func (*ManagerMessage_Welcome) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Complete) isManagerMessage_Message() {}
@@ -1428,6 +1487,8 @@ func (*ManagerMessage_Delta) isManagerMessage_Message() {}
 func (*ManagerMessage_StatusesCommitted) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Question) isManagerMessage_Message() {}
+
+func (*ManagerMessage_Volumes) isManagerMessage_Message() {}
 
 // Question is a request to an agent. If the agent does not know the kind of question, it answers with an error.
 type Question struct {
@@ -1458,7 +1519,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1531,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1544,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Question) GetId() uint64 {
@@ -1756,7 +1817,7 @@ type DriftQuestion struct {
 
 func (x *DriftQuestion) Reset() {
 	*x = DriftQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1829,7 @@ func (x *DriftQuestion) String() string {
 func (*DriftQuestion) ProtoMessage() {}
 
 func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1842,7 @@ func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftQuestion.ProtoReflect.Descriptor instead.
 func (*DriftQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DriftQuestion) GetWait() bool {
@@ -1810,7 +1871,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1883,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1896,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AskRequest) GetNode() string {
@@ -1872,7 +1933,7 @@ type LogsQuestion struct {
 
 func (x *LogsQuestion) Reset() {
 	*x = LogsQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1884,7 +1945,7 @@ func (x *LogsQuestion) String() string {
 func (*LogsQuestion) ProtoMessage() {}
 
 func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1897,7 +1958,7 @@ func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuestion.ProtoReflect.Descriptor instead.
 func (*LogsQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LogsQuestion) GetTask() string {
@@ -1952,7 +2013,7 @@ type LogsAnswer struct {
 
 func (x *LogsAnswer) Reset() {
 	*x = LogsAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2025,7 @@ func (x *LogsAnswer) String() string {
 func (*LogsAnswer) ProtoMessage() {}
 
 func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2038,7 @@ func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsAnswer.ProtoReflect.Descriptor instead.
 func (*LogsAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LogsAnswer) GetLines() []*LogChunk {
@@ -2035,7 +2096,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2108,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2121,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -2315,7 +2376,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2327,7 +2388,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2340,7 +2401,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ProbeRequest) GetFrom() string {
@@ -2407,7 +2468,7 @@ type ProbeAnswer struct {
 
 func (x *ProbeAnswer) Reset() {
 	*x = ProbeAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2480,7 @@ func (x *ProbeAnswer) String() string {
 func (*ProbeAnswer) ProtoMessage() {}
 
 func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2493,7 @@ func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
 func (*ProbeAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ProbeAnswer) GetPorts() []*ProbedPort {
@@ -2479,7 +2540,7 @@ type ProbedAddress struct {
 
 func (x *ProbedAddress) Reset() {
 	*x = ProbedAddress{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2552,7 @@ func (x *ProbedAddress) String() string {
 func (*ProbedAddress) ProtoMessage() {}
 
 func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2565,7 @@ func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedAddress.ProtoReflect.Descriptor instead.
 func (*ProbedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ProbedAddress) GetIp() []byte {
@@ -2550,7 +2611,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2562,7 +2623,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +2636,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -2620,7 +2681,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2693,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2706,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -2681,7 +2742,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +2754,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +2767,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -2733,7 +2794,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2745,7 +2806,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2758,7 +2819,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -2790,7 +2851,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2863,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +2876,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -2905,7 +2966,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +2978,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +2991,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -2999,7 +3060,7 @@ type TaskIDs struct {
 
 func (x *TaskIDs) Reset() {
 	*x = TaskIDs{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3011,7 +3072,7 @@ func (x *TaskIDs) String() string {
 func (*TaskIDs) ProtoMessage() {}
 
 func (x *TaskIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3024,7 +3085,7 @@ func (x *TaskIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskIDs.ProtoReflect.Descriptor instead.
 func (*TaskIDs) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TaskIDs) GetIds() []string {
@@ -3051,7 +3112,9 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"`\n" +
 	"\rVolumeReports\x123\n" +
 	"\areports\x18\x01 \x03(\v2\x19.swarmnet.v1.VolumeReportR\areports\x12\x1a\n" +
-	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"\x82\x01\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"@\n" +
+	"\rVolumeRecords\x12/\n" +
+	"\x06copies\x18\x01 \x03(\v2\x17.swarmnet.v1.VolumeCopyR\x06copies\"\x82\x01\n" +
 	"\vVolumeSizes\x129\n" +
 	"\x05sizes\x18\x01 \x03(\v2#.swarmnet.v1.VolumeSizes.SizesEntryR\x05sizes\x1a8\n" +
 	"\n" +
@@ -3121,13 +3184,14 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\bfailures\x18\x02 \x03(\v2\x18.swarmnet.v1.PartFailureR\bfailures\x12+\n" +
 	"\x05paths\x18\x03 \x03(\v2\x15.swarmnet.v1.PeerPathR\x05paths\"%\n" +
 	"\aApplied\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\xc1\x02\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xf9\x02\n" +
 	"\x0eManagerMessage\x120\n" +
 	"\awelcome\x18\x01 \x01(\v2\x14.swarmnet.v1.WelcomeH\x00R\awelcome\x126\n" +
 	"\bcomplete\x18\x02 \x01(\v2\x18.swarmnet.v1.AssignmentsH\x00R\bcomplete\x124\n" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
-	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestionB\t\n" +
+	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestion\x126\n" +
+	"\avolumes\x18\x06 \x01(\v2\x1a.swarmnet.v1.VolumeRecordsH\x00R\avolumesB\t\n" +
 	"\amessage\"\xb3\x06\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -3268,184 +3332,188 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*VolumeNeedsResponse)(nil),   // 0: swarmnet.v1.VolumeNeedsResponse
 	(*VolumeReports)(nil),         // 1: swarmnet.v1.VolumeReports
-	(*VolumeSizes)(nil),           // 2: swarmnet.v1.VolumeSizes
-	(*ReportUseRequest)(nil),      // 3: swarmnet.v1.ReportUseRequest
-	(*ReportUseResponse)(nil),     // 4: swarmnet.v1.ReportUseResponse
-	(*AttachRequest)(nil),         // 5: swarmnet.v1.AttachRequest
-	(*DrainRequest)(nil),          // 6: swarmnet.v1.DrainRequest
-	(*DrainResponse)(nil),         // 7: swarmnet.v1.DrainResponse
-	(*AttachResponse)(nil),        // 8: swarmnet.v1.AttachResponse
-	(*DetachRequest)(nil),         // 9: swarmnet.v1.DetachRequest
-	(*DetachResponse)(nil),        // 10: swarmnet.v1.DetachResponse
-	(*AgentMessage)(nil),          // 11: swarmnet.v1.AgentMessage
-	(*FloatingReports)(nil),       // 12: swarmnet.v1.FloatingReports
-	(*FloatingAnswer)(nil),        // 13: swarmnet.v1.FloatingAnswer
-	(*Hello)(nil),                 // 14: swarmnet.v1.Hello
-	(*Heartbeat)(nil),             // 15: swarmnet.v1.Heartbeat
-	(*TaskStatuses)(nil),          // 16: swarmnet.v1.TaskStatuses
-	(*TaskStatusUpdate)(nil),      // 17: swarmnet.v1.TaskStatusUpdate
-	(*Resync)(nil),                // 18: swarmnet.v1.Resync
-	(*DegradedPorts)(nil),         // 19: swarmnet.v1.DegradedPorts
-	(*Applied)(nil),               // 20: swarmnet.v1.Applied
-	(*ManagerMessage)(nil),        // 21: swarmnet.v1.ManagerMessage
-	(*Question)(nil),              // 22: swarmnet.v1.Question
-	(*DriftQuestion)(nil),         // 23: swarmnet.v1.DriftQuestion
-	(*AskRequest)(nil),            // 24: swarmnet.v1.AskRequest
-	(*LogsQuestion)(nil),          // 25: swarmnet.v1.LogsQuestion
-	(*LogsAnswer)(nil),            // 26: swarmnet.v1.LogsAnswer
-	(*Answer)(nil),                // 27: swarmnet.v1.Answer
-	(*ProbeRequest)(nil),          // 28: swarmnet.v1.ProbeRequest
-	(*ProbeAnswer)(nil),           // 29: swarmnet.v1.ProbeAnswer
-	(*ProbedAddress)(nil),         // 30: swarmnet.v1.ProbedAddress
-	(*ProbedPort)(nil),            // 31: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 32: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 33: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 34: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 35: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 36: swarmnet.v1.AssignmentDelta
-	(*TaskIDs)(nil),               // 37: swarmnet.v1.TaskIDs
-	nil,                           // 38: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
-	nil,                           // 39: swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
-	nil,                           // 40: swarmnet.v1.VolumeSizes.SizesEntry
-	(*VolumeReport)(nil),          // 41: swarmnet.v1.VolumeReport
-	(*AddressUse)(nil),            // 42: swarmnet.v1.AddressUse
-	(*NetworkAttachment)(nil),     // 43: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 44: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 45: swarmnet.v1.Endpoint
-	(*FloatingReport)(nil),        // 46: swarmnet.v1.FloatingReport
-	(*NodeDescription)(nil),       // 47: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 48: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 49: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 50: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 51: swarmnet.v1.PeerPath
-	(*TraceRequest)(nil),          // 52: swarmnet.v1.TraceRequest
-	(*FloatingSpec)(nil),          // 53: swarmnet.v1.FloatingSpec
-	(*FlowsQuestion)(nil),         // 54: swarmnet.v1.FlowsQuestion
-	(*CaptureQuestion)(nil),       // 55: swarmnet.v1.CaptureQuestion
-	(*CheckupQuestion)(nil),       // 56: swarmnet.v1.CheckupQuestion
-	(*VolumeNames)(nil),           // 57: swarmnet.v1.VolumeNames
-	(*CallBackQuestion)(nil),      // 58: swarmnet.v1.CallBackQuestion
-	(*ImagesQuestion)(nil),        // 59: swarmnet.v1.ImagesQuestion
-	(*KeepImageQuestion)(nil),     // 60: swarmnet.v1.KeepImageQuestion
-	(*FindPathsRequest)(nil),      // 61: swarmnet.v1.FindPathsRequest
-	(*timestamppb.Timestamp)(nil), // 62: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 63: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 64: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 65: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 66: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 67: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 68: swarmnet.v1.CaptureAnswer
-	(*Checkup)(nil),               // 69: swarmnet.v1.Checkup
-	(*ImageCopies)(nil),           // 70: swarmnet.v1.ImageCopies
-	(*NodePaths)(nil),             // 71: swarmnet.v1.NodePaths
-	(*durationpb.Duration)(nil),   // 72: google.protobuf.Duration
-	(*ClusterView)(nil),           // 73: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 74: swarmnet.v1.Node
-	(*Service)(nil),               // 75: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 76: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 77: swarmnet.v1.Task
-	(*Secret)(nil),                // 78: swarmnet.v1.Secret
+	(*VolumeRecords)(nil),         // 2: swarmnet.v1.VolumeRecords
+	(*VolumeSizes)(nil),           // 3: swarmnet.v1.VolumeSizes
+	(*ReportUseRequest)(nil),      // 4: swarmnet.v1.ReportUseRequest
+	(*ReportUseResponse)(nil),     // 5: swarmnet.v1.ReportUseResponse
+	(*AttachRequest)(nil),         // 6: swarmnet.v1.AttachRequest
+	(*DrainRequest)(nil),          // 7: swarmnet.v1.DrainRequest
+	(*DrainResponse)(nil),         // 8: swarmnet.v1.DrainResponse
+	(*AttachResponse)(nil),        // 9: swarmnet.v1.AttachResponse
+	(*DetachRequest)(nil),         // 10: swarmnet.v1.DetachRequest
+	(*DetachResponse)(nil),        // 11: swarmnet.v1.DetachResponse
+	(*AgentMessage)(nil),          // 12: swarmnet.v1.AgentMessage
+	(*FloatingReports)(nil),       // 13: swarmnet.v1.FloatingReports
+	(*FloatingAnswer)(nil),        // 14: swarmnet.v1.FloatingAnswer
+	(*Hello)(nil),                 // 15: swarmnet.v1.Hello
+	(*Heartbeat)(nil),             // 16: swarmnet.v1.Heartbeat
+	(*TaskStatuses)(nil),          // 17: swarmnet.v1.TaskStatuses
+	(*TaskStatusUpdate)(nil),      // 18: swarmnet.v1.TaskStatusUpdate
+	(*Resync)(nil),                // 19: swarmnet.v1.Resync
+	(*DegradedPorts)(nil),         // 20: swarmnet.v1.DegradedPorts
+	(*Applied)(nil),               // 21: swarmnet.v1.Applied
+	(*ManagerMessage)(nil),        // 22: swarmnet.v1.ManagerMessage
+	(*Question)(nil),              // 23: swarmnet.v1.Question
+	(*DriftQuestion)(nil),         // 24: swarmnet.v1.DriftQuestion
+	(*AskRequest)(nil),            // 25: swarmnet.v1.AskRequest
+	(*LogsQuestion)(nil),          // 26: swarmnet.v1.LogsQuestion
+	(*LogsAnswer)(nil),            // 27: swarmnet.v1.LogsAnswer
+	(*Answer)(nil),                // 28: swarmnet.v1.Answer
+	(*ProbeRequest)(nil),          // 29: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 30: swarmnet.v1.ProbeAnswer
+	(*ProbedAddress)(nil),         // 31: swarmnet.v1.ProbedAddress
+	(*ProbedPort)(nil),            // 32: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 33: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 34: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 35: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 36: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 37: swarmnet.v1.AssignmentDelta
+	(*TaskIDs)(nil),               // 38: swarmnet.v1.TaskIDs
+	nil,                           // 39: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	nil,                           // 40: swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
+	nil,                           // 41: swarmnet.v1.VolumeSizes.SizesEntry
+	(*VolumeReport)(nil),          // 42: swarmnet.v1.VolumeReport
+	(*VolumeCopy)(nil),            // 43: swarmnet.v1.VolumeCopy
+	(*AddressUse)(nil),            // 44: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 45: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 46: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 47: swarmnet.v1.Endpoint
+	(*FloatingReport)(nil),        // 48: swarmnet.v1.FloatingReport
+	(*NodeDescription)(nil),       // 49: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 50: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 51: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 52: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 53: swarmnet.v1.PeerPath
+	(*TraceRequest)(nil),          // 54: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 55: swarmnet.v1.FloatingSpec
+	(*FlowsQuestion)(nil),         // 56: swarmnet.v1.FlowsQuestion
+	(*CaptureQuestion)(nil),       // 57: swarmnet.v1.CaptureQuestion
+	(*CheckupQuestion)(nil),       // 58: swarmnet.v1.CheckupQuestion
+	(*VolumeNames)(nil),           // 59: swarmnet.v1.VolumeNames
+	(*CallBackQuestion)(nil),      // 60: swarmnet.v1.CallBackQuestion
+	(*ImagesQuestion)(nil),        // 61: swarmnet.v1.ImagesQuestion
+	(*KeepImageQuestion)(nil),     // 62: swarmnet.v1.KeepImageQuestion
+	(*FindPathsRequest)(nil),      // 63: swarmnet.v1.FindPathsRequest
+	(*timestamppb.Timestamp)(nil), // 64: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 65: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 66: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 67: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 68: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 69: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 70: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 71: swarmnet.v1.Checkup
+	(*ImageCopies)(nil),           // 72: swarmnet.v1.ImageCopies
+	(*NodePaths)(nil),             // 73: swarmnet.v1.NodePaths
+	(*durationpb.Duration)(nil),   // 74: google.protobuf.Duration
+	(*ClusterView)(nil),           // 75: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 76: swarmnet.v1.Node
+	(*Service)(nil),               // 77: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 78: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 79: swarmnet.v1.Task
+	(*Secret)(nil),                // 80: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	38, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
-	39, // 1: swarmnet.v1.VolumeNeedsResponse.generations:type_name -> swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
-	41, // 2: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
-	40, // 3: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
-	42, // 4: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
-	43, // 5: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	44, // 6: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	45, // 7: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	14, // 8: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
-	15, // 9: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
-	16, // 10: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
-	18, // 11: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
-	20, // 12: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
-	19, // 13: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	27, // 14: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	12, // 15: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
-	1,  // 16: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
-	46, // 17: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
-	47, // 18: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
-	17, // 19: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	48, // 20: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	49, // 21: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	50, // 22: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	51, // 23: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
-	33, // 24: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	35, // 25: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	36, // 26: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	34, // 27: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
-	22, // 28: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	25, // 29: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	28, // 30: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	52, // 31: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	23, // 32: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	53, // 33: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
-	54, // 34: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
-	55, // 35: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
-	56, // 36: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
-	57, // 37: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
-	58, // 38: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
-	59, // 39: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
-	60, // 40: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
-	61, // 41: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
-	62, // 42: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	22, // 43: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	62, // 44: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	63, // 45: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	62, // 46: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	64, // 47: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	26, // 48: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	29, // 49: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	65, // 50: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	66, // 51: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	13, // 52: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	67, // 53: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	68, // 54: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	69, // 55: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	2,  // 56: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
-	70, // 57: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
-	71, // 58: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
-	31, // 59: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	31, // 60: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	32, // 61: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	30, // 62: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	72, // 63: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	73, // 64: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	74, // 65: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	44, // 66: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	75, // 67: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	76, // 68: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	77, // 69: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	78, // 70: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	35, // 71: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	11, // 72: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	5,  // 73: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	6,  // 74: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	9,  // 75: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	3,  // 76: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	57, // 77: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	37, // 78: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	28, // 79: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	24, // 80: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	21, // 81: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	8,  // 82: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	7,  // 83: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	10, // 84: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	4,  // 85: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 86: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	37, // 87: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	29, // 88: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	27, // 89: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	81, // [81:90] is the sub-list for method output_type
-	72, // [72:81] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	39, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	40, // 1: swarmnet.v1.VolumeNeedsResponse.generations:type_name -> swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
+	42, // 2: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
+	43, // 3: swarmnet.v1.VolumeRecords.copies:type_name -> swarmnet.v1.VolumeCopy
+	41, // 4: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
+	44, // 5: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	45, // 6: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	46, // 7: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	47, // 8: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	15, // 9: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
+	16, // 10: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
+	17, // 11: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
+	19, // 12: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
+	21, // 13: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
+	20, // 14: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
+	28, // 15: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	13, // 16: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
+	1,  // 17: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
+	48, // 18: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
+	49, // 19: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	18, // 20: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
+	50, // 21: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	51, // 22: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	52, // 23: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	53, // 24: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
+	34, // 25: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	36, // 26: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	37, // 27: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	35, // 28: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	23, // 29: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
+	2,  // 30: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
+	26, // 31: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	29, // 32: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	54, // 33: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	24, // 34: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	55, // 35: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	56, // 36: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
+	57, // 37: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
+	58, // 38: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
+	59, // 39: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
+	60, // 40: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
+	61, // 41: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
+	62, // 42: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
+	63, // 43: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
+	64, // 44: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	23, // 45: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	64, // 46: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	65, // 47: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	64, // 48: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	66, // 49: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	27, // 50: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	30, // 51: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	67, // 52: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	68, // 53: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	14, // 54: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	69, // 55: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	70, // 56: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	71, // 57: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	3,  // 58: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	72, // 59: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
+	73, // 60: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
+	32, // 61: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	32, // 62: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	33, // 63: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	31, // 64: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	74, // 65: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	75, // 66: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	76, // 67: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	46, // 68: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	77, // 69: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	78, // 70: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	79, // 71: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	80, // 72: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	36, // 73: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	12, // 74: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	6,  // 75: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	7,  // 76: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	10, // 77: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	4,  // 78: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	59, // 79: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	38, // 80: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	29, // 81: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	25, // 82: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	22, // 83: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	9,  // 84: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	8,  // 85: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	11, // 86: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	5,  // 87: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 88: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	38, // 89: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	30, // 90: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	28, // 91: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	83, // [83:92] is the sub-list for method output_type
+	74, // [74:83] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -3464,7 +3532,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 	file_swarmnet_v1_relay_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
-	file_swarmnet_v1_dispatcher_proto_msgTypes[11].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[12].OneofWrappers = []any{
 		(*AgentMessage_Hello)(nil),
 		(*AgentMessage_Heartbeat)(nil),
 		(*AgentMessage_TaskStatuses)(nil),
@@ -3475,14 +3543,15 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*AgentMessage_Floating)(nil),
 		(*AgentMessage_Volumes)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[21].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[22].OneofWrappers = []any{
 		(*ManagerMessage_Welcome)(nil),
 		(*ManagerMessage_Complete)(nil),
 		(*ManagerMessage_Delta)(nil),
 		(*ManagerMessage_StatusesCommitted)(nil),
 		(*ManagerMessage_Question)(nil),
+		(*ManagerMessage_Volumes)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[22].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[23].OneofWrappers = []any{
 		(*Question_Diff)(nil),
 		(*Question_Logs)(nil),
 		(*Question_Probe)(nil),
@@ -3499,7 +3568,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_KeepImage)(nil),
 		(*Question_Paths)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[27].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[28].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
@@ -3521,7 +3590,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

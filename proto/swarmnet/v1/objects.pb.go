@@ -3629,9 +3629,11 @@ type Service struct {
 	// Slots that have finished the present run of a replicated job, and whose tasks were deleted. In ascending order.
 	Finished []*FinishedSlots `protobuf:"bytes,13,rep,name=finished,proto3" json:"finished,omitempty"`
 	// The spec before the last change, if previous is another one. It has no effect on the service.
-	Replaced      *ServiceSpec `protobuf:"bytes,20,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Replaced *ServiceSpec `protobuf:"bytes,20,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// Its first tasks wait a moment for services that may share their volumes.
+	AwaitsCompanions bool `protobuf:"varint,25,opt,name=awaits_companions,json=awaitsCompanions,proto3" json:"awaits_companions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -3760,6 +3762,13 @@ func (x *Service) GetReplaced() *ServiceSpec {
 		return x.Replaced
 	}
 	return nil
+}
+
+func (x *Service) GetAwaitsCompanions() bool {
+	if x != nil {
+		return x.AwaitsCompanions
+	}
+	return false
 }
 
 // FinishedSlots are consecutive slots of a job with the same result.
@@ -6426,7 +6435,9 @@ type Slot struct {
 	// The other volumes of that task on the node.
 	Reads []string `protobuf:"bytes,9,rep,name=reads,proto3" json:"reads,omitempty"`
 	// The next task may start without the data.
-	Released      bool `protobuf:"varint,10,opt,name=released,proto3" json:"released,omitempty"`
+	Released bool `protobuf:"varint,10,opt,name=released,proto3" json:"released,omitempty"`
+	// The slot has come to its node with another one, whose volumes it shares.
+	Carried       bool `protobuf:"varint,11,opt,name=carried,proto3" json:"carried,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6527,6 +6538,13 @@ func (x *Slot) GetReads() []string {
 func (x *Slot) GetReleased() bool {
 	if x != nil {
 		return x.Released
+	}
+	return false
+}
+
+func (x *Slot) GetCarried() bool {
+	if x != nil {
+		return x.Carried
 	}
 	return false
 }
@@ -9027,7 +9045,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcompleted\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tcompleted\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12'\n" +
 	"\fspec_version\x18\x05 \x01(\x04B\x04\x90\xb5\x18\x04R\vspecVersion\x122\n" +
-	"\x05cause\x18\x06 \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\xec\x04\n" +
+	"\x05cause\x18\x06 \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\xa3\x05\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -9043,7 +9061,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06status\x18\v \x01(\v2\x1a.swarmnet.v1.ServiceStatusB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\x06status\x12+\n" +
 	"\fspec_updated\x18\f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12<\n" +
 	"\bfinished\x18\r \x03(\v2\x1a.swarmnet.v1.FinishedSlotsB\x04\x90\xb5\x18\x05R\bfinished\x12:\n" +
-	"\breplaced\x18\x14 \x01(\v2\x18.swarmnet.v1.ServiceSpecB\x04\x90\xb5\x18\x05R\breplaced\"Q\n" +
+	"\breplaced\x18\x14 \x01(\v2\x18.swarmnet.v1.ServiceSpecB\x04\x90\xb5\x18\x05R\breplaced\x125\n" +
+	"\x11awaits_companions\x18\x19 \x01(\bB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x10awaitsCompanions\"Q\n" +
 	"\rFinishedSlots\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
@@ -9284,7 +9303,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"P\n" +
 	"\bAttempts\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12.\n" +
-	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xa0\x02\n" +
+	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xc0\x02\n" +
 	"\x04Slot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -9296,7 +9315,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06writes\x18\b \x03(\tB\x04\x90\xb5\x18\x05R\x06writes\x12\x1a\n" +
 	"\x05reads\x18\t \x03(\tB\x04\x90\xb5\x18\x05R\x05reads\x12 \n" +
 	"\breleased\x18\n" +
-	" \x01(\bB\x04\x90\xb5\x18\x05R\breleased\"M\n" +
+	" \x01(\bB\x04\x90\xb5\x18\x05R\breleased\x12\x1e\n" +
+	"\acarried\x18\v \x01(\bB\x04\x90\xb5\x18\x06R\acarried\"M\n" +
 	"\bSlotAddr\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12'\n" +
 	"\x04addr\x18\x02 \x01(\v2\x13.swarmnet.v1.PrefixR\x04addr\"G\n" +

@@ -96,8 +96,14 @@ type VolumeReport struct {
 	Opened *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=opened,proto3" json:"opened,omitempty"`
 	// Time of the last change to a file. It is not kept up to date while writing is set. Absent: unknown.
 	Written *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=written,proto3" json:"written,omitempty"`
-	// Orders the managers' choices among the copies. 0: they have never chosen this one for a writer.
-	Generation    uint64 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Generation of the last decision that made this copy the current one. 0: there was none.
+	Generation uint64 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Generation of the last decision that made another copy current in its place.
+	Left uint64 `protobuf:"varint,9,opt,name=left,proto3" json:"left,omitempty"`
+	// Tells separate volumes of one name apart. Each branch has one current copy. Empty: the main branch.
+	Branch string `protobuf:"bytes,10,opt,name=branch,proto3" json:"branch,omitempty"`
+	// Identifies the loss, if the data has vanished without a command. Otherwise 0.
+	Loss          uint64 `protobuf:"varint,11,opt,name=loss,proto3" json:"loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +194,27 @@ func (x *VolumeReport) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *VolumeReport) GetLeft() uint64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *VolumeReport) GetBranch() string {
+	if x != nil {
+		return x.Branch
+	}
+	return ""
+}
+
+func (x *VolumeReport) GetLoss() uint64 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
+}
+
 // VolumeCopy is the managers' record of a volume on one node.
 type VolumeCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -204,7 +231,11 @@ type VolumeCopy struct {
 	// Id of the node to which this copy is being moved.
 	MovesTo string `protobuf:"bytes,6,opt,name=moves_to,json=movesTo,proto3" json:"moves_to,omitempty"`
 	// Identifies that move.
-	Move          uint64 `protobuf:"varint,7,opt,name=move,proto3" json:"move,omitempty"`
+	Move uint64 `protobuf:"varint,7,opt,name=move,proto3" json:"move,omitempty"`
+	// The last loss that a user has accepted.
+	Forgotten uint64 `protobuf:"varint,8,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
+	// The record comes from a backup, and the node has not confirmed it.
+	Restored      bool `protobuf:"varint,9,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +319,121 @@ func (x *VolumeCopy) GetMove() uint64 {
 	return 0
 }
 
+func (x *VolumeCopy) GetForgotten() uint64 {
+	if x != nil {
+		return x.Forgotten
+	}
+	return 0
+}
+
+func (x *VolumeCopy) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+// ForgetVolumeRequest names a volume whose data is gone.
+type ForgetVolumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the volume.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Name or id of the node, as ListClusterVolumes shows it. Empty: all nodes whose copy is gone.
+	Node          string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetVolumeRequest) Reset() {
+	*x = ForgetVolumeRequest{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetVolumeRequest) ProtoMessage() {}
+
+func (x *ForgetVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetVolumeRequest.ProtoReflect.Descriptor instead.
+func (*ForgetVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ForgetVolumeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ForgetVolumeRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+// ForgetVolumeResponse lists the forgotten copies.
+type ForgetVolumeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names of their nodes.
+	Nodes         []string `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetVolumeResponse) Reset() {
+	*x = ForgetVolumeResponse{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetVolumeResponse) ProtoMessage() {}
+
+func (x *ForgetVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetVolumeResponse.ProtoReflect.Descriptor instead.
+func (*ForgetVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ForgetVolumeResponse) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
 // ListClusterVolumesRequest selects volumes of all nodes.
 type ListClusterVolumesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -305,7 +451,7 @@ type ListClusterVolumesRequest struct {
 
 func (x *ListClusterVolumesRequest) Reset() {
 	*x = ListClusterVolumesRequest{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +463,7 @@ func (x *ListClusterVolumesRequest) String() string {
 func (*ListClusterVolumesRequest) ProtoMessage() {}
 
 func (x *ListClusterVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +476,7 @@ func (x *ListClusterVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClusterVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListClusterVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListClusterVolumesRequest) GetPageSize() uint32 {
@@ -374,7 +520,7 @@ type ListClusterVolumesResponse struct {
 
 func (x *ListClusterVolumesResponse) Reset() {
 	*x = ListClusterVolumesResponse{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -386,7 +532,7 @@ func (x *ListClusterVolumesResponse) String() string {
 func (*ListClusterVolumesResponse) ProtoMessage() {}
 
 func (x *ListClusterVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -399,7 +545,7 @@ func (x *ListClusterVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClusterVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListClusterVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListClusterVolumesResponse) GetVolumes() []*ClusterVolume {
@@ -423,7 +569,7 @@ type ClusterVolume struct {
 	Copy *VolumeCopy `protobuf:"bytes,1,opt,name=copy,proto3" json:"copy,omitempty"`
 	// Name of the node, or its short id if it was removed.
 	NodeName string `protobuf:"bytes,2,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
-	// "current", "outdated", "diverged", "per-node" or "empty".
+	// "current", "outdated", "diverged", "per-node", "empty" or "missing".
 	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	// Names of the services that need this copy.
 	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
@@ -435,7 +581,7 @@ type ClusterVolume struct {
 
 func (x *ClusterVolume) Reset() {
 	*x = ClusterVolume{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +593,7 @@ func (x *ClusterVolume) String() string {
 func (*ClusterVolume) ProtoMessage() {}
 
 func (x *ClusterVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +606,7 @@ func (x *ClusterVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterVolume.ProtoReflect.Descriptor instead.
 func (*ClusterVolume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClusterVolume) GetCopy() *VolumeCopy {
@@ -509,7 +655,7 @@ type VolumeNames struct {
 
 func (x *VolumeNames) Reset() {
 	*x = VolumeNames{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +667,7 @@ func (x *VolumeNames) String() string {
 func (*VolumeNames) ProtoMessage() {}
 
 func (x *VolumeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +680,7 @@ func (x *VolumeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeNames.ProtoReflect.Descriptor instead.
 func (*VolumeNames) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VolumeNames) GetNames() []string {
@@ -555,7 +701,7 @@ type VolumeSize struct {
 
 func (x *VolumeSize) Reset() {
 	*x = VolumeSize{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +713,7 @@ func (x *VolumeSize) String() string {
 func (*VolumeSize) ProtoMessage() {}
 
 func (x *VolumeSize) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +726,7 @@ func (x *VolumeSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
 func (*VolumeSize) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VolumeSize) GetBytes() uint64 {
@@ -601,7 +747,7 @@ type FindPathsRequest struct {
 
 func (x *FindPathsRequest) Reset() {
 	*x = FindPathsRequest{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -613,7 +759,7 @@ func (x *FindPathsRequest) String() string {
 func (*FindPathsRequest) ProtoMessage() {}
 
 func (x *FindPathsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -626,7 +772,7 @@ func (x *FindPathsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindPathsRequest.ProtoReflect.Descriptor instead.
 func (*FindPathsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FindPathsRequest) GetPaths() []string {
@@ -647,7 +793,7 @@ type FindPathsResponse struct {
 
 func (x *FindPathsResponse) Reset() {
 	*x = FindPathsResponse{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +805,7 @@ func (x *FindPathsResponse) String() string {
 func (*FindPathsResponse) ProtoMessage() {}
 
 func (x *FindPathsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +818,7 @@ func (x *FindPathsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindPathsResponse.ProtoReflect.Descriptor instead.
 func (*FindPathsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FindPathsResponse) GetNodes() map[string]*NodePaths {
@@ -695,7 +841,7 @@ type NodePaths struct {
 
 func (x *NodePaths) Reset() {
 	*x = NodePaths{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +853,7 @@ func (x *NodePaths) String() string {
 func (*NodePaths) ProtoMessage() {}
 
 func (x *NodePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +866,7 @@ func (x *NodePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePaths.ProtoReflect.Descriptor instead.
 func (*NodePaths) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NodePaths) GetStates() []PathState {
@@ -741,7 +887,7 @@ var File_swarmnet_v1_volumes_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/volumes.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19swarmnet/v1/objects.proto\"\x93\x02\n" +
+	"\x19swarmnet/v1/volumes.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xf1\x02\n" +
 	"\fVolumeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x19\n" +
@@ -752,7 +898,11 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\awritten\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\awritten\x12\x1e\n" +
 	"\n" +
 	"generation\x18\b \x01(\x04R\n" +
-	"generation\"\xd5\x01\n" +
+	"generation\x12\x1c\n" +
+	"\x04left\x18\t \x01(\x04B\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x04left\x12 \n" +
+	"\x06branch\x18\n" +
+	" \x01(\tB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x06branch\x12\x1c\n" +
+	"\x04loss\x18\v \x01(\x04B\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x04loss\"\x9b\x02\n" +
 	"\n" +
 	"VolumeCopy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -761,7 +911,14 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\x06report\x18\x04 \x01(\v2\x19.swarmnet.v1.VolumeReportR\x06report\x12\x1a\n" +
 	"\boutdated\x18\x05 \x01(\bR\boutdated\x12\x19\n" +
 	"\bmoves_to\x18\x06 \x01(\tR\amovesTo\x12\x12\n" +
-	"\x04move\x18\a \x01(\x04R\x04move\"\x81\x01\n" +
+	"\x04move\x18\a \x01(\x04R\x04move\x12\"\n" +
+	"\tforgotten\x18\b \x01(\x04B\x04\x90\xb5\x18\x06R\tforgotten\x12 \n" +
+	"\brestored\x18\t \x01(\bB\x04\x90\xb5\x18\x06R\brestored\"=\n" +
+	"\x13ForgetVolumeRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\",\n" +
+	"\x14ForgetVolumeResponse\x12\x14\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"\x81\x01\n" +
 	"\x19ListClusterVolumesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -812,34 +969,36 @@ func file_swarmnet_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(PathState)(0),                     // 0: swarmnet.v1.PathState
 	(*VolumeReport)(nil),               // 1: swarmnet.v1.VolumeReport
 	(*VolumeCopy)(nil),                 // 2: swarmnet.v1.VolumeCopy
-	(*ListClusterVolumesRequest)(nil),  // 3: swarmnet.v1.ListClusterVolumesRequest
-	(*ListClusterVolumesResponse)(nil), // 4: swarmnet.v1.ListClusterVolumesResponse
-	(*ClusterVolume)(nil),              // 5: swarmnet.v1.ClusterVolume
-	(*VolumeNames)(nil),                // 6: swarmnet.v1.VolumeNames
-	(*VolumeSize)(nil),                 // 7: swarmnet.v1.VolumeSize
-	(*FindPathsRequest)(nil),           // 8: swarmnet.v1.FindPathsRequest
-	(*FindPathsResponse)(nil),          // 9: swarmnet.v1.FindPathsResponse
-	(*NodePaths)(nil),                  // 10: swarmnet.v1.NodePaths
-	nil,                                // 11: swarmnet.v1.FindPathsResponse.NodesEntry
-	(*timestamppb.Timestamp)(nil),      // 12: google.protobuf.Timestamp
-	(*Meta)(nil),                       // 13: swarmnet.v1.Meta
+	(*ForgetVolumeRequest)(nil),        // 3: swarmnet.v1.ForgetVolumeRequest
+	(*ForgetVolumeResponse)(nil),       // 4: swarmnet.v1.ForgetVolumeResponse
+	(*ListClusterVolumesRequest)(nil),  // 5: swarmnet.v1.ListClusterVolumesRequest
+	(*ListClusterVolumesResponse)(nil), // 6: swarmnet.v1.ListClusterVolumesResponse
+	(*ClusterVolume)(nil),              // 7: swarmnet.v1.ClusterVolume
+	(*VolumeNames)(nil),                // 8: swarmnet.v1.VolumeNames
+	(*VolumeSize)(nil),                 // 9: swarmnet.v1.VolumeSize
+	(*FindPathsRequest)(nil),           // 10: swarmnet.v1.FindPathsRequest
+	(*FindPathsResponse)(nil),          // 11: swarmnet.v1.FindPathsResponse
+	(*NodePaths)(nil),                  // 12: swarmnet.v1.NodePaths
+	nil,                                // 13: swarmnet.v1.FindPathsResponse.NodesEntry
+	(*timestamppb.Timestamp)(nil),      // 14: google.protobuf.Timestamp
+	(*Meta)(nil),                       // 15: swarmnet.v1.Meta
 }
 var file_swarmnet_v1_volumes_proto_depIdxs = []int32{
-	12, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
-	12, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
-	13, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
+	14, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
+	14, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
+	15, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
 	1,  // 3: swarmnet.v1.VolumeCopy.report:type_name -> swarmnet.v1.VolumeReport
-	5,  // 4: swarmnet.v1.ListClusterVolumesResponse.volumes:type_name -> swarmnet.v1.ClusterVolume
+	7,  // 4: swarmnet.v1.ListClusterVolumesResponse.volumes:type_name -> swarmnet.v1.ClusterVolume
 	2,  // 5: swarmnet.v1.ClusterVolume.copy:type_name -> swarmnet.v1.VolumeCopy
-	7,  // 6: swarmnet.v1.ClusterVolume.size:type_name -> swarmnet.v1.VolumeSize
-	11, // 7: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
+	9,  // 6: swarmnet.v1.ClusterVolume.size:type_name -> swarmnet.v1.VolumeSize
+	13, // 7: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
 	0,  // 8: swarmnet.v1.NodePaths.states:type_name -> swarmnet.v1.PathState
-	10, // 9: swarmnet.v1.FindPathsResponse.NodesEntry.value:type_name -> swarmnet.v1.NodePaths
+	12, // 9: swarmnet.v1.FindPathsResponse.NodesEntry.value:type_name -> swarmnet.v1.NodePaths
 	10, // [10:10] is the sub-list for method output_type
 	10, // [10:10] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
@@ -852,6 +1011,7 @@ func file_swarmnet_v1_volumes_proto_init() {
 	if File_swarmnet_v1_volumes_proto != nil {
 		return
 	}
+	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -859,7 +1019,7 @@ func file_swarmnet_v1_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_volumes_proto_rawDesc), len(file_swarmnet_v1_volumes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
