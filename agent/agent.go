@@ -138,20 +138,21 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		MTUChanged: a.pathMTUChanged, Logger: cfg.Logger,
 	})
 	a.taskLog = tasklog.Open(cfg.taskLogDir(), a.tell, cfg.Logger)
+	a.volumes = newVolumes(a)
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
 		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of, Count: p.count,
 		Shutdown: func() (bool, bool) { return a.closing.Load(), a.draining.Load() }, Observed: a.observed,
-		Restrict: p.restrict,
+		Restrict: p.restrict, CheckData: a.volumes.checkData,
 	})
-	a.volumes = newVolumes(a)
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: a.onRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup, Capture: a.Capture,
 		Flows: p.flows.Answer, CallBack: cfg.CallBack, Images: cfg.Images, KeepImage: cfg.KeepImage,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: a.answerFloating, Journal: cfg.journalFile(), VolumeSizes: a.volumes.sizes, Former: a.volumes.former,
+		VolumeRecord: a.volumes.store,
 	})
 	a.outbound = outloop.New(p.outbound, a.session.Paths)
 	a.loadResumed()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,7 +24,8 @@ type Volumes struct {
 	a         *Agent
 	inventory *inventory.Inventory // nil without Workloads.Containers
 	former    []swarmnet.NodeID
-	asked     uint32 // used only by plan: the feature level at which the managers were asked for their needs
+	asked     uint32      // used only by plan: the feature level at which the managers were asked for their needs
+	guards    atomic.Bool // the managers can end the wait for a lost volume
 }
 
 // Volumes returns the agent's part for volumes. Its methods need Workloads.Containers in the Config.
@@ -63,6 +65,7 @@ func (v *Volumes) follow(ctx context.Context, wg *sync.WaitGroup, set swarmnet.A
 		return
 	}
 	v.inventory.Follow(set.Tasks, v.a.runs)
+	v.guards.Store(v.a.inCluster() && set.Cluster.FeatureLevel >= swarmnet.DecisionLevel)
 	if live && set.Cluster.FeatureLevel > v.asked {
 		v.asked = set.Cluster.FeatureLevel
 		wg.Go(func() {
@@ -98,9 +101,32 @@ func (v *Volumes) Report(name string) (r swarmnet.VolumeReport, service string) 
 func (v *Volumes) Changed(name string, deleted bool) {
 	v.inventory.Change(name, func(u *inventory.Use) {
 		if deleted {
-			u.Deleted, u.Service, u.Generation = true, "", 0
+			u.Delete()
 		}
 	})
+}
+
+// Replaced reports a volume to the managers at once, after an import. The decisions about it still hold.
+func (v *Volumes) Replaced(name string) {
+	v.inventory.Change(name, func(u *inventory.Use) { u.Replaced = true })
+}
+
+// store takes a record of the managers, whose decisions the node keeps.
+func (v *Volumes) store(c swarmnet.VolumeCopy) {
+	if v.inventory != nil {
+		v.inventory.Change(c.Name, func(u *inventory.Use) { u.Record = c })
+	}
+}
+
+// checkData returns an error if a workload would start without data that one of its volumes has had.
+func (v *Volumes) checkData(t swarmnet.TaskSpec) error {
+	for _, u := range t.LocalVolumes() {
+		if v.guards.Load() && v.inventory.LacksData(u.Name) {
+			return swarmnet.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing: mount its disk, "+
+				"or run `swarmnet volume forget %[1]s` on a manager to start empty", u.Name)
+		}
+	}
+	return nil
 }
 
 func (v *Volumes) sizes(ctx context.Context, names []string) map[string]uint64 {

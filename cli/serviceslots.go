@@ -23,7 +23,8 @@ func (a *app) serviceReleaseCmd() *cobra.Command {
 		Use: "release SERVICE.SLOT…", Short: "Let slots that wait for their node start elsewhere, without their data",
 		Long: `A slot with a volume stays on its node, and waits while that node is away or drained. This command ends
 the wait: the slot starts on another node, with an empty volume. With --node, it starts on the copy
-that this node has, which becomes the current one for all services.
+that this node has, which becomes the current one. Slots that share its volumes go with it, and also
+leave their other volumes.
 
 The volume on the old node is not removed. If that node is only cut off, its task keeps running until
 it returns.`,
@@ -49,12 +50,13 @@ it returns.`,
 			return err
 		}
 		return a.each(args, func(arg string) error {
-			_, err := control.ReleaseSlot(cmd.Context(), requests[arg])
+			released, err := control.ReleaseSlot(cmd.Context(), requests[arg])
+			a.warn(released.GetStatus().GetWarnings())
 			return err
 		})
 	}
 	cmd.Flags().StringVar(&node, "node", "", "node whose volumes the slot gets; default: any node")
-	cmd.Flags().BoolVar(&stop, "stop", false, "stop the slot's task if it still runs")
+	cmd.Flags().BoolVar(&stop, "stop", false, "stop the slot's task, and other writers of its volumes")
 	_ = cmd.RegisterFlagCompletionFunc("node", a.complete(0, nodeNames)) // the flag exists
 	return cmd
 }

@@ -24,7 +24,7 @@ image's files at the mount point.`,
 		Example: "  swarmnet run -d --image redis -v cache:/data\n  swarmnet volume ls",
 	})
 	cmd.AddCommand(a.volumeCreateCmd(), a.volumeLsCmd(), a.volumeInspectCmd(), a.volumeRmCmd(), a.volumePruneCmd(),
-		a.volumeExportCmd(), a.volumeImportCmd(), a.volumeMoveCmd())
+		a.volumeExportCmd(), a.volumeImportCmd(), a.volumeMoveCmd(), a.volumeForgetCmd())
 	return cmd
 }
 
@@ -97,6 +97,34 @@ if that service is scaled to 0 or waits for this node.`,
 		}}
 	cmd.Flags().BoolVar(&force, "force", false, "delete the data even if a service needs it")
 	return cmd
+}
+
+func (a *app) volumeForgetCmd() *cobra.Command {
+	return &cobra.Command{Use: "forget VOLUME [NODE]", Short: "Give up a volume's data that is gone",
+		Long: `Services wait for a volume whose directory has vanished, or whose node was removed. This command gives
+that data up, so they start without it. It deletes no file, and refuses if the data is back.`,
+		Example: "  swarmnet volume forget lostdata", Args: atLeast("VOLUME"),
+		ValidArgsFunction: a.completeVolumeAndNode,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 2 || a.node != "" {
+				return usagef("expected one volume, and optionally its node as the second argument")
+			}
+			control, err := a.controlOfLevel(cmd, swarmnet.DecisionLevel)
+			if err != nil {
+				return err
+			}
+			req := &pb.ForgetVolumeRequest{Name: args[0], Node: append(args, "")[1]}
+			forgotten, err := control.ForgetVolume(cmd.Context(), req)
+			for _, node := range forgotten.GetNodes() {
+				fmt.Fprintf(a.stdout, "forgot the data of volume %s on %s\n", args[0], printable(node))
+			}
+			return err
+		}}
+}
+
+func (a *app) completeVolumeAndNode(cmd *cobra.Command, args []string, prefix string,
+) ([]string, cobra.ShellCompDirective) {
+	return a.complete(2, []names{volumeNames, nodeNames}[min(len(args), 1)])(cmd, args, prefix)
 }
 
 func (a *app) volumePruneCmd() *cobra.Command {

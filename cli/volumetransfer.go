@@ -44,7 +44,8 @@ func (a *app) volumeTransfer(ctx context.Context, name string) (pb.TransferClien
 			return nil, err
 		}
 		copies = slices.DeleteFunc(copies, func(v *pb.ClusterVolume) bool {
-			return v.GetState() != "current" && (v.GetState() != "empty" || v.GetServices() == nil)
+			awaitsData := v.GetState() == "missing" || (v.GetState() == "empty" && v.GetServices() != nil)
+			return v.GetState() != "current" && !awaitsData
 		})
 		if len(copies) == 1 {
 			a.node = copies[0].GetCopy().GetNode()
@@ -169,9 +170,7 @@ the tasks there. The source is kept, as an outdated copy, until you remove it.
 If the move fails, the tasks start on the source again. If its manager fails, they wait: run the
 command again, or name the source as NODE to cancel the move.`,
 		Example: "  swarmnet volume move pgdata n1", Args: exactly("VOLUME", "NODE"),
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-			return a.complete(2, []names{volumeNames, nodeNames}[min(len(args), 1)])(cmd, args, prefix)
-		},
+		ValidArgsFunction: a.completeVolumeAndNode,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.node != "" {
 				return usagef("`volume move` finds the current copy by itself: omit --node")

@@ -95,9 +95,10 @@ func (a *app) volumeLsCmd() *cobra.Command {
 		short: "List the volumes on this node, or of all nodes",
 		long: `List the volumes on this node, with their directories and the sandboxes or services that use them.
 With --cluster, a manager lists those of all nodes, also of nodes that are down. STATE is one of:
-  current   has the latest data of that name; services go to this node
-  outdated  another copy was written later, or a service has moved on to another
-  diverged  it is unclear which copy is current
+  current   services use this copy, and go to its node
+  outdated  another copy is the current one
+  diverged  no service has used the volume yet, and several nodes have data
+  missing   its data has vanished, as with a disk that is not mounted
   per-node  a global or multi-replica service has a separate one on each node
   empty     has no files on the node`,
 		example: "  swarmnet volume ls\n  swarmnet volume ls --cluster --size",

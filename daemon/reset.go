@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/inventory"
 )
 
 // ResetOptions are the choices of Reset.
@@ -39,7 +40,10 @@ const dataLink = "data-dir"
 
 // dataNames are the entries of a data directory, in the order of their deletion. The membership goes first and the
 // lock last, so that a daemon can start after an interrupted reset, and another reset can finish it.
-var dataNames = []string{"node.json", "removed.json", "identity", "agent", "manager", "local", auditPosition, "lock"}
+var dataNames = []string{
+	"node.json", "removed.json", "identity", "agent", "manager", "local", auditPosition,
+	volumesName + inventory.SpareSuffix, "lock",
+}
 
 // linkDataDir notes the data directory in the run directory, for Reset.
 func linkDataDir(cfg Config) error {

@@ -128,10 +128,10 @@ func (s transferServer) ImportVolume(stream pb.Transfer_ImportVolumeServer) erro
 		}
 		return cmp.Or(stream.Context().Err(), s.checkImport(a, start))
 	})
-	a.Volumes().Changed(name, err == nil)
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, status.Convert(err).Message())
 	}
+	a.Volumes().Replaced(name)
 	return stream.SendAndClose(&pb.ImportVolumeResponse{Former: former})
 }
 

@@ -27,7 +27,7 @@ const (
 // volumes has the volumes of the cluster. They may be very many, so the stream has only their summary, and the page
 // asks for the rows that it shows. list and sizes are replaced, never changed.
 type volumes struct {
-	list             []*pb.ClusterVolume // diverged ones first, then those that services need
+	list             []*pb.ClusterVolume // diverged and missing ones first, then those that services need
 	sizes            map[string]*uint64  // by id
 	listed, measured time.Time
 	missing          string // the error of the last list
@@ -70,7 +70,7 @@ func (f *feed) followVolumes(ctx context.Context) {
 
 func rank(v *pb.ClusterVolume) int {
 	switch {
-	case v.GetState() == "diverged":
+	case v.GetState() == "diverged" || v.GetState() == "missing":
 		return 0
 	case len(v.GetServices()) > 0:
 		return 1

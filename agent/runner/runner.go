@@ -68,6 +68,7 @@ type runner struct {
 	released   bool
 	checks     context.CancelFunc // stops the health checks; nil: there are none
 	fetch      *fetch
+	dataCheck  *time.Timer    // repeats awaitData
 	login      swarmnet.Login // with which fetch was begun
 	starts     int
 	startErr   error

@@ -57,6 +57,8 @@ type Config struct {
 	TunnelPortHolder func(port uint16) string
 	// Floating answers the question of that name. It may be nil.
 	Floating func(context.Context, swarmnet.FloatingSpec) (*pb.FloatingAnswer, error)
+	// VolumeRecord takes a decision of the managers about a volume of the node. It may be nil.
+	VolumeRecord func(swarmnet.VolumeCopy)
 	// VolumeSizes answers the question of that name. It may be nil.
 	VolumeSizes func(ctx context.Context, names []string) map[string]uint64
 	// CallBack answers the question of that name. It may be nil.

@@ -217,6 +217,9 @@ func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Quest
 			s.outbox.Committed(is.StatusesCommitted.GetCount())
 			s.mu.Unlock()
 			continue
+		case *pb.ManagerMessage_Volumes:
+			s.takeVolumeRecords(is.Volumes)
+			continue
 		case *pb.ManagerMessage_Question:
 			ask(is.Question)
 			continue

@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Volumes reports changed volumes to the managers. The first call must have all volumes of the node, and precede Run.
@@ -24,6 +25,14 @@ func (s *Session) announceVolumes(hello *pb.Hello) {
 	hello.HasVolumes = s.volumes.HasVolumes()
 	for _, id := range s.cfg.Former {
 		hello.Former = append(hello.Former, string(id))
+	}
+}
+
+func (s *Session) takeVolumeRecords(m *pb.VolumeRecords) {
+	for _, record := range m.GetCopies() {
+		if c, err := wire.VolumeCopyFromProto(record); err == nil && s.cfg.VolumeRecord != nil {
+			s.cfg.VolumeRecord(c)
+		}
 	}
 }
 

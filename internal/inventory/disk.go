@@ -40,6 +40,15 @@ func (d disk) Stamp(name string) int64 {
 	return st.Ctim.Nano()
 }
 
+// Directory leaves out the device, because its number may change at a boot.
+func (d disk) Directory(name string) uint64 {
+	var st unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, d.VolumePath(name), 0, unix.STATX_INO|unix.STATX_BTIME, &st) != nil {
+		return 0
+	}
+	return st.Ino + uint64(st.Btime.Sec)*uint64(time.Second) + uint64(st.Btime.Nsec)
+}
+
 // Scan uses the change times of the inodes, because programs such as tar set the modification times.
 func (d disk) Scan(name string) (c Contents) {
 	if o, _ := d.VolumeOptions(name); o.Device != "" {

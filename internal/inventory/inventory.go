@@ -19,6 +19,27 @@ import (
 // File is the name of the ledger in the directory of the volumes. It exists only while there are volumes.
 const File = ".inventory.json"
 
+// SpareSuffix makes the path of a second copy of the ledger from that directory. The first goes with the volumes' disk
+// to another host. The second tells what is missing if that disk is not mounted.
+const SpareSuffix = ".json"
+
+func files(store Store) (inside, spare string) {
+	return store.VolumePath(File), store.VolumePath("") + SpareSuffix
+}
+
+// newerFile returns the copy of the ledger that was written last. Older releases write only the first.
+func newerFile(store Store) string {
+	inside, spare := files(store)
+	second, err := os.Stat(spare)
+	if err != nil {
+		return inside
+	}
+	if first, err := os.Stat(inside); err == nil && !first.ModTime().Before(second.ModTime()) {
+		return inside
+	}
+	return spare
+}
+
 const (
 	// checkEvery is the interval at which the inventory looks for changes that bypass the daemon.
 	checkEvery = 4 * time.Second
@@ -44,7 +65,7 @@ type Inventory struct {
 // Open reads the ledger of a store. Without one, the last writers are unknown.
 func Open(store Store, log *slog.Logger) *Inventory {
 	v := &Inventory{store: store, log: log, wake: make(chan struct{}, 1)}
-	text, err := os.ReadFile(store.VolumePath(File))
+	text, err := os.ReadFile(newerFile(store))
 	if err == nil {
 		err = json.Unmarshal(text, &v.ledger)
 	}
@@ -111,15 +132,19 @@ func (v *Inventory) step(ctx context.Context) {
 }
 
 func (v *Inventory) save() error {
-	path := v.store.VolumePath(File)
+	inside, spare := files(v.store)
 	if len(v.ledger.Volumes) == 0 {
-		return os.RemoveAll(path)
+		return errors.Join(os.RemoveAll(inside), os.RemoveAll(spare))
 	}
 	text, err := json.Marshal(v.ledger)
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(path, text, 0o600, atomicfile.SyncFile)
+	err = atomicfile.Write(inside, text, 0o600, atomicfile.SyncFile)
+	if errors.Is(err, fs.ErrNotExist) { // the directory of the volumes is missing
+		err = nil
+	}
+	return errors.Join(err, atomicfile.Write(spare, text, 0o600, atomicfile.SyncFile))
 }
 
 func (v *Inventory) poke() { wake.Up(v.wake) }
@@ -146,4 +171,16 @@ func (v *Inventory) Entry(name string) Entry {
 	v.stepping.Lock()
 	defer v.stepping.Unlock()
 	return v.ledger.Volumes[name]
+}
+
+// LacksData is Entry.LacksData for the disk as it is now.
+func (v *Inventory) LacksData(name string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), scanTime)
+	defer cancel()
+	v.stepping.Lock()
+	v.mu.Lock()
+	e := v.ledger.Volumes[name].told(v.uses.uses[name])
+	v.mu.Unlock()
+	v.stepping.Unlock()
+	return e.LacksData(disk{v.store, ctx}, name)
 }

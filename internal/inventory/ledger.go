@@ -18,6 +18,8 @@ type Disk interface {
 	// Stamp returns a number that changes with the entries of a volume's top directory. The empty name stands for the
 	// list of volumes. It is cheap, and returns 0 if the directory does not exist.
 	Stamp(name string) int64
+	// Directory returns a number that changes if another directory takes the place of a volume's, or 0 if there is none.
+	Directory(name string) uint64
 	Scan(name string) Contents
 }
 
@@ -52,6 +54,8 @@ type Identity struct {
 type Entry struct {
 	swarmnet.VolumeReport
 	Stamp int64
+	// Directory is the one that has had the data. It is 0 if that is unknown.
+	Directory uint64 `json:",omitzero"`
 	// By and Since are the present writer and its start. They become Writer and Opened only if a file changes, so that
 	// a look into an old copy does not make it the latest.
 	By    string    `json:",omitzero"`
@@ -65,7 +69,9 @@ func (l *Ledger) Join(cluster swarmnet.ClusterID, self Identity) (former []swarm
 	if l.Cluster != cluster {
 		l.Cluster, l.Nodes = cluster, nil
 		for name, e := range l.Volumes {
-			e.Generation, e.Service = 0, ""
+			e.VolumeReport = e.WithDecisionsOf(swarmnet.VolumeReport{})
+			e.Loss = 0
+			e.Service = ""
 			l.Volumes[name] = e
 		}
 	}
@@ -100,11 +106,13 @@ func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []swarmn
 	for _, name := range slices.Sorted(maps.Keys(due)) {
 		was, known := l.Volumes[name]
 		u, stamp := uses[name], d.Stamp(name)
-		if u.Deleted {
-			was = Entry{}
-		}
-		// The managers assume that a task has written, until they hear otherwise. So each end gets a report.
-		if stamp == 0 {
+		e := was.told(u)
+		switch {
+		case e.LacksData(d, name):
+			e = e.lost(stamp, now)
+		case stamp != 0:
+			e = e.next(d, name, stamp, u, now)
+		default:
 			delete(l.Volumes, name)
 			if known || u.Ended {
 				send = append(send, swarmnet.VolumeReport{Name: name, Missing: true})
@@ -112,7 +120,7 @@ func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []swarmn
 			changed = changed || known
 			continue
 		}
-		e := was.next(d, name, stamp, u, now)
+		// The managers assume that a task has written, until they hear otherwise. So each end gets a report.
 		if e.VolumeReport != was.VolumeReport || u.Ended {
 			send = append(send, e.VolumeReport)
 		}
@@ -166,7 +174,11 @@ const clockTick = 10 * time.Millisecond
 
 // next returns the entry after a step.
 func (e Entry) next(d Disk, name string, stamp int64, u Use, now time.Time) Entry {
-	e.Name, e.Service, e.Generation = name, cmp.Or(u.Service, e.Service), max(e.Generation, u.Generation)
+	e.Name = name
+	e.Service = cmp.Or(u.Service, e.Service)
+	e.Directory = d.Directory(name)
+	e.Missing = false
+	e.Loss = 0
 	opens := u.Writer != "" && !e.Writing
 	if opens {
 		e.Writing, e.Since = true, u.Since

@@ -23,7 +23,7 @@ func (o *Outbox) Put(reports []swarmnet.VolumeReport) {
 	}
 	for _, r := range reports {
 		o.all[r.Name], o.unsent[r.Name] = r, r
-		if r.Missing {
+		if r.Missing && r.Loss == 0 {
 			delete(o.all, r.Name)
 		}
 	}

@@ -11,14 +11,19 @@ import (
 
 // Use is what has happened to a volume since the last step.
 type Use struct {
-	Service    string // one that needs it
-	Generation uint64
+	Service    string              // one that needs it
+	Generation uint64              // of the main branch, from a task or from managers of feature level 5
+	Record     swarmnet.VolumeCopy // from the managers
 	// Writer is a slot or sandbox that may have written to it from Since on. Ended is set if none does any more.
-	Writer  string
-	Since   time.Time
-	Ended   bool
-	Deleted bool // a directory of its name is a new volume
+	Writer   string
+	Since    time.Time
+	Ended    bool
+	Deleted  bool // a directory of its name is a new volume
+	Replaced bool // an import has given it other files
 }
+
+// Delete records that a user has deleted the volume.
+func (u *Use) Delete() { *u = Use{Writer: u.Writer, Since: u.Since, Ended: u.Ended, Deleted: true} }
 
 // Uses collects the uses of volumes between two steps, so that no short task is missed.
 type Uses struct {
@@ -91,6 +96,7 @@ func (s *Uses) Take() map[string]Use {
 	for name, u := range taken {
 		if u.Writer != "" && !u.Ended {
 			u.Deleted = false
+			u.Replaced = false
 			s.uses[name] = u
 		}
 	}

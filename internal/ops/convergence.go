@@ -83,6 +83,15 @@ func (c convergence) failedForGood() bool {
 		})
 }
 
+// updatedWithoutAbsent reports whether the rolling update of a change has ended, and only slots that wait for their
+// nodes do not run.
+func (c convergence) updatedWithoutAbsent(changed Change) bool {
+	ended := c.Update.State == swarmnet.UpdateCompleted || c.Update.State == swarmnet.UpdateRolledBack
+	other := func(p swarmnet.ServiceProblem) bool { return p.Why().Code != swarmnet.CauseAwaitsNode }
+	onlyAbsent := len(c.Status.Problems) > 0 && !slices.ContainsFunc(c.Status.Problems, other)
+	return ended && c.Update.SpecVersion == changed.GetSpecVersion() && c.Status.Running > 0 && onlyAbsent
+}
+
 // nodeProblems returns the problems of nodes, each with the names of all its nodes.
 func (c convergence) nodeProblems(failed bool) (out []string) {
 	nodes := map[string][]string{}

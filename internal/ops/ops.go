@@ -19,6 +19,9 @@ type Client struct {
 	Remote error
 	// Logins returns the login for a registry that a service is to get, as for --with-registry-auth. It may be nil.
 	Logins func(ctx context.Context, registry string) (swarmnet.Login, error)
+	// Companions and MoreMayFollow are those of pb.CreateServiceRequest.
+	Companions    []*pb.ServiceSpec
+	MoreMayFollow bool
 }
 
 func (c Client) control(ctx context.Context) (pb.ControlClient, error) {

@@ -128,7 +128,9 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	if err != nil {
 		return nil, err
 	}
-	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(*spec), Login: login})
+	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{
+		Spec: wire.ServiceSpecToProto(*spec), Login: login, Companions: c.Companions, MoreMayFollow: c.MoreMayFollow,
+	})
 	return m, c.explainNodeNetwork(ctx, *spec, err)
 }
 

@@ -97,6 +97,12 @@ func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) e
 				w.Note(note)
 			}
 			return nil
+		case state.updatedWithoutAbsent(changed):
+			w.End("service updated; " + state.count())
+			for _, p := range state.Status.Problems {
+				w.Note(p.Reason)
+			}
+			return nil
 		case state.failedForGood():
 			tasks, err := c.Tasks(ctx, TaskSource{Service: string(s.ID)})
 			if err != nil {

@@ -59,6 +59,8 @@ type Server struct {
 	newer  func(protoreflect.FieldDescriptor) bool // isNewer, except in tests
 	// writing is held for reading by each write that has a reservation of the budget.
 	writing sync.RWMutex
+	// placing is held by the creation of a service with companions, because each must see the node of the one before.
+	placing sync.Mutex
 }
 
 func New(b Backend) *Server { return &Server{b: b, newer: isNewer} }

@@ -136,7 +136,7 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 		}
 		logins = append(logins, login)
 	}
-	_, _, err = s.write(ctx, state.CreateService{Service: svc}, logins...)
+	err = s.createWithCompanions(ctx, svc, req, logins)
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
 		if now.Spec.Task.LocalVolumes() != nil || len(ownlabels.OfService(now.Spec)) > 0 {
 			return serviceNow(s.b.View(), now), nil

@@ -20,14 +20,22 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 	if err == nil && req.GetNode() != "" {
 		node, err = found(v.FindNode(req.GetNode()))
 	}
-	if err == nil {
-		release := state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID, Stop: req.GetStop()}
-		v, _, err = s.write(ctx, release)
-	}
 	if err != nil {
 		return nil, err
 	}
-	return serviceNow(v, svc), nil
+	asked := state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID, Stop: req.GetStop()}
+	release, says, err := scheduler.PlanRelease(v, asked)
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	if release != nil {
+		if v, _, err = s.write(ctx, release); err != nil {
+			return nil, err
+		}
+	}
+	m := serviceNow(v, svc)
+	m.Status.Warnings = says
+	return m, nil
 }
 
 func (s *Server) RebalanceServices(ctx context.Context,

@@ -4,10 +4,17 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/internal/fanout"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
+	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -33,7 +40,7 @@ func (s *Server) ListClusterVolumes(ctx context.Context,
 	}
 	f, out := homes.In(p.v), &pb.ListClusterVolumesResponse{}
 	needs, conditions := f.Needs(""), map[string]map[swarmnet.NodeID]homes.Condition{}
-	exists := func(c *swarmnet.VolumeCopy) bool { return !c.Missing }
+	exists := func(c *swarmnet.VolumeCopy) bool { return !c.Missing || c.Lost() }
 	fillPage(s, p, filter(all, exists), into(&out.Volumes, func(c *swarmnet.VolumeCopy) *pb.ClusterVolume {
 		if conditions[c.Name] == nil {
 			conditions[c.Name] = homes.Conditions(p.v, c.Name)
@@ -74,4 +81,62 @@ func (s *Server) addSizes(ctx context.Context, ask SizesFunc, volumes []*pb.Clus
 				}
 			}
 		})
+}
+
+// ForgetVolume gives up the copies of a volume that are lost, or whose nodes were removed.
+func (s *Server) ForgetVolume(ctx context.Context, req *pb.ForgetVolumeRequest) (*pb.ForgetVolumeResponse, error) {
+	if err := swarmnet.ValidateVolumeName(req.GetName()); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	v, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.ForgetVolumeResponse{}
+	for _, c := range v.Shared().Copies(req.GetName()) {
+		node := homes.In(v).Name(c.Node)
+		named := slices.Contains([]string{"", node, string(c.Node), swarmnet.ShortID(c.Node)}, req.GetNode())
+		if !named || !v.Gone(c) {
+			continue
+		}
+		if _, _, err := s.write(ctx, state.ForgetVolume{Name: c.Name, Node: c.Node}); err != nil {
+			return nil, err
+		}
+		out.Nodes = append(out.Nodes, node)
+	}
+	if out.Nodes == nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "no such copy of volume %s is missing or on a removed "+
+			"node: see `swarmnet volume ls --cluster`", req.GetName())
+	}
+	return out, nil
+}
+
+// createWithCompanions creates a service, and prepares its new volumes for the services that its client stores next.
+func (s *Server) createWithCompanions(ctx context.Context, svc swarmnet.Service, req *pb.CreateServiceRequest,
+	further []state.Command) error {
+	if len(req.GetCompanions()) > limits.Companions {
+		return status.Errorf(codes.InvalidArgument, "expected at most %d companions", limits.Companions)
+	}
+	var companions []swarmnet.ServiceSpec
+	for _, m := range req.GetCompanions() {
+		spec, err := wire.ServiceSpecFromProto(m)
+		if err == nil {
+			err = limits.Service(spec).CheckUpdate(limits.Sizes{})
+		}
+		if err == nil { // otherwise it is refused when the client stores it
+			companions = append(companions, spec)
+		}
+	}
+	if companions != nil {
+		s.placing.Lock()
+		defer s.placing.Unlock()
+		if reserve := scheduler.PlanFirstUse(s.b.View(), svc, companions, time.Now()); reserve != nil {
+			further = append(further, reserve)
+		}
+	}
+	isNew := func(u swarmnet.VolumeUse) bool { return s.b.View().LastDecision(u.Name) == 0 }
+	choosesNode := !svc.Spec.SpreadsVolumes() && slices.ContainsFunc(svc.Spec.Task.LocalVolumes(), isNew)
+	svc.AwaitsCompanions = req.GetMoreMayFollow() && choosesNode
+	_, _, err := s.write(ctx, state.CreateService{Service: svc}, further...)
+	return err
 }

@@ -133,6 +133,9 @@ func (ss *session) serve(ctx context.Context) error {
 			}
 		case <-round:
 			_, round = ss.server.rounds.current()
+			if err := ss.sendVolumeRecords(); err != nil {
+				return err
+			}
 			if err := ss.send(ctx, ss.delta); err != nil {
 				return err
 			}
@@ -161,7 +164,10 @@ func (ss *session) receive(ctx context.Context, m *pb.AgentMessage) error {
 	case m.GetFloating() != nil:
 		return ss.reports.floating(m.GetFloating())
 	case m.GetVolumes() != nil:
-		return ss.reports.volumes(m.GetVolumes())
+		if err := ss.reports.volumes(m.GetVolumes()); err != nil {
+			return err
+		}
+		return ss.sendVolumeRecords()
 	case m.GetResync() != nil:
 		return ss.send(ctx, ss.complete)
 	case m.GetAnswer() != nil:

@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -18,19 +20,30 @@ import (
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
-// VolumeFeed turns the reports of volumes in one session into commands. Like Feed, it has no I/O.
+// VolumeFeed turns the reports of volumes in one session into commands, and finds the decisions that the node has not
+// stored. Like Feed, it has no I/O.
 type VolumeFeed struct {
 	Node   swarmnet.NodeID
 	Epoch  uint64
-	names  map[string]bool // of the volumes that the node has
-	listed bool            // the node has sent its complete list
+	stored map[string]storedVolume // by name, for each volume that the node has
+	listed bool                    // the node has sent its complete list
+
+	// Records has compared the volumes up to this mark, except for those in reported.
+	mark     state.Mark
+	reported map[string]bool
+}
+
+// storedVolume is the part of a node's last report that the managers' record may change.
+type storedVolume struct {
+	decision, loss uint64
 }
 
 // Take returns the commands for a message. Each session begins with the whole list, of which only the differences
 // from the state are proposed.
 func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, complete bool) (cmds []state.Command) {
-	if f.names == nil {
-		f.names = map[string]bool{}
+	if f.stored == nil {
+		f.stored = map[string]storedVolume{}
+		f.reported = map[string]bool{}
 	}
 	var changed []swarmnet.VolumeReport
 	for _, r := range reports {
@@ -38,23 +51,27 @@ func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, compl
 		switch {
 		case swarmnet.ValidateVolumeName(r.Name) != nil:
 			continue
-		case r.Missing:
-			delete(f.names, r.Name)
-		case !recorded && len(f.names) >= limits.VolumesOfNode:
+		case r.Missing && r.Loss == 0:
+			delete(f.stored, r.Name)
+			delete(f.reported, r.Name)
+		case !recorded && len(f.stored) >= limits.VolumesOfNode:
 			continue
 		default:
-			f.names[r.Name] = true
+			f.stored[r.Name] = storedVolume{r.LastDecision(), r.Loss}
+			f.reported[r.Name] = true
 		}
 		r.Writer = fmt.Sprintf("%.128s", r.Writer)
-		known.Generation = min(known.Generation, r.Generation)
-		if f.listed || known.VolumeReport != r {
+		r.Branch = fmt.Sprintf("%.256s", r.Branch)
+		differs := known.WithDecisionsOf(r) != r || r.LastDecision() > known.LastDecision()
+		if f.listed || differs || known.Restored {
 			changed = append(changed, r)
 		}
 	}
 	if complete {
 		f.listed = true
 		for c := range s.Shared().VolumesByNode(f.Node) {
-			if !f.names[c.Name] && !c.Missing {
+			_, has := f.stored[c.Name]
+			if !has && (!c.Missing || c.Loss != 0 || c.Restored) {
 				changed = append(changed, swarmnet.VolumeReport{Name: c.Name, Missing: true})
 			}
 		}
@@ -69,6 +86,52 @@ func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, compl
 		return nil
 	}
 	return cmds
+}
+
+// Records returns the records with decisions that the node has not stored. It returns each once for a change or a report.
+func (f *VolumeFeed) Records(s *state.State) (due []swarmnet.VolumeCopy) {
+	if len(f.stored) == 0 || !s.Decides() {
+		return nil
+	}
+	if n, _ := s.Node(f.Node); n.Original != nil || n.Description.FeatureLevel < swarmnet.DecisionLevel {
+		return nil
+	}
+	for _, name := range f.toCompare(s) {
+		c, _ := s.Volume(name, f.Node)
+		stored, has := f.stored[name]
+		forgotten := stored.loss != 0 && stored.loss == c.Forgotten
+		if has && !c.Restored && (c.LastDecision() > stored.decision || forgotten) {
+			due = append(due, c)
+		}
+	}
+	f.mark = s.Mark()
+	clear(f.reported)
+	return due
+}
+
+func (f *VolumeFeed) toCompare(s *state.State) []string {
+	refs, ok := s.Since(f.mark)
+	if !ok {
+		return slices.Sorted(maps.Keys(f.stored))
+	}
+	suffix := swarmnet.VolumeCopyID("", f.Node)
+	for _, r := range refs {
+		if name, own := strings.CutSuffix(r.ID, suffix); own && r.Kind == state.KindVolume {
+			f.reported[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(f.reported))
+}
+
+// sendVolumeRecords sends the node the decisions that it has not stored.
+func (ss *session) sendVolumeRecords() error {
+	for part := range slices.Chunk(ss.reports.volumeFeed.Records(ss.view()), limits.VolumesInReport) {
+		m := &pb.VolumeRecords{Copies: ordered.Map(part, wire.VolumeCopyToProto)}
+		if err := ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Volumes{Volumes: m}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // volumes queues a report about volumes.
@@ -107,7 +170,7 @@ func NeedsOf(s *state.State, node swarmnet.NodeID, names []string) *pb.VolumeNee
 	}
 	out.Generations = map[string]uint64{}
 	for _, name := range names {
-		if c, _ := s.Volume(name, node); c.Generation != 0 && !c.Outdated && !c.Missing {
+		if c, _ := s.Volume(name, node); c.Current() && c.Branch == "" && !c.Missing && !c.Restored {
 			out.Generations[name] = c.Generation
 		}
 	}

@@ -132,6 +132,7 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 	}
 	isNew := rolled(&s.Service, t)
 	switch {
+	case passesOver(&s.Service, t):
 	case s.down(sl):
 		pending, r.busy = true, true
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:

@@ -60,6 +60,9 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		s.remove(all)
 		return
 	}
+	if len(all) == 0 && s.awaitsCompanions() {
+		return
+	}
 	var slots []*slot
 	switch {
 	case v.Spec.Mode.PerNode():

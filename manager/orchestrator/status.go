@@ -184,7 +184,9 @@ func (c *convergence) findTaskProblems(updating bool) {
 		f, hasFailed := failed[p]
 		switch why := t.Status.Why(); {
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
-			c.taskProblem(t, t.Status.Message, why, why.Code != swarmnet.CausePassing)
+			held := heldUpdate(&c.Service, why)
+			why.Advice += held
+			c.taskProblem(t, t.Status.Message+held, why, why.Code != swarmnet.CausePassing)
 		case drains[p] && t.Desired == swarmnet.DesireReady && delay > swarmnet.NoDrainDelay:
 			c.taskProblem(t, fmt.Sprintf("the task before it drains (--drain-delay %s)", delay), why, false)
 		case hasFailed && why.Code != swarmnet.CausePulling:

@@ -387,7 +387,14 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if to := args["to"]; to != nil {
 			release.Node = nodeID(to[0])
 		}
-		return []state.Command{release}, nil
+		release.Stop = args["stop"] != nil
+		cmd, _, err := scheduler.PlanRelease(c.s, release)
+		if cmd == nil {
+			return nil, err
+		}
+		return []state.Command{cmd}, nil
+	case "forget":
+		return []state.Command{state.ForgetVolume{Name: name, Node: nodeID(args["on"][0])}}, nil
 	case "volume": // a node reports that a writer has just ended, or an empty or missing volume
 		n, _ := c.s.Node(nodeID(args["on"][0]))
 		r := swarmnet.VolumeReport{Name: name, Missing: args["missing"] != nil}

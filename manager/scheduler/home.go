@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
@@ -16,24 +15,25 @@ func (p *planner) placeAtHome(t *swarmnet.Task) bool {
 	if t.Slot == 0 || !t.Spec.HasData() {
 		return false
 	}
-	slot, _ := p.d.View().Slot(t.Service, t.Slot)
-	free := slot.Released && slot.Node == ""
 	switch h := p.finder.Of(t); {
-	case h.Unheard != "" && !free:
+	case h.Released && p.d.View().CheckMoves(*t, swarmnet.Node{ID: h.Node}) == nil:
+		return p.placeAmong(t, append(h.Choices, h.Node)) || p.placeEmpty(t)
+	case h.Unheard != "":
 		name := p.finder.Name(h.Unheard)
 		p.explain(t, swarmnet.CausePassing.Errorf("waiting for the list of volumes of node %s", name))
-	case h.Undecided != "" && !free:
+	case h.Undecided != "":
 		p.explain(t, p.finder.Waiting(t, h, nil))
-	case h.Node == "" && !free:
-		return p.placeAmong(t, h.Choices)
-	case !free:
+	case h.Node == "":
+		return p.placeWithGroup(t, h.Choices)
+	default:
 		return p.placeOrWait(t, h)
-	default: // it joins the services that were released before it, if it can
-		return p.placeAmong(t, slices.DeleteFunc(append(h.Choices, h.Node), func(id swarmnet.NodeID) bool {
-			return id != h.Node && !p.finder.InUse(t, id)
-		})) || p.placeEmpty(t)
 	}
 	return true
+}
+
+// among returns a condition for placeWhere. If nodes is nil, it allows all.
+func (p *planner) among(nodes []swarmnet.NodeID) func(int) bool {
+	return func(i int) bool { return nodes == nil || slices.Contains(nodes, p.nodes[i].ID) }
 }
 
 // placeAmong assigns a task to the best of some nodes, if one can take it and such tasks do not fail there.
@@ -43,10 +43,29 @@ func (p *planner) placeAmong(t *swarmnet.Task, nodes []swarmnet.NodeID) bool {
 	})
 }
 
-// placeEmpty assigns a released task to a node without old data, because its user expects it to start empty.
+// placeWithGroup is placeAtHome for a task with new volumes. Its node must suit all services that share them.
+func (p *planner) placeWithGroup(t *swarmnet.Task, choices []swarmnet.NodeID) bool {
+	nodes, services := p.finder.GroupNodes(t)
+	if nodes == nil {
+		return p.placeAmong(t, choices)
+	}
+	choices = slices.DeleteFunc(choices, func(id swarmnet.NodeID) bool { return !slices.Contains(nodes, id) })
+	if !p.placeAmong(t, choices) && !p.placeWhere(t, p.among(nodes)) {
+		const text = "no suitable node (it shares volumes with %s, " +
+			"and no node that meets all their constraints can take it)"
+		p.explain(t, swarmnet.CauseNoNode.Errorf(text, services))
+	}
+	return true
+}
+
+// placeEmpty assigns a task that leaves its data. It prefers a node that suits its group, and then one without old data.
 func (p *planner) placeEmpty(t *swarmnet.Task) bool {
+	nodes, _ := p.finder.GroupNodes(t)
+	suits := p.among(nodes)
 	old := p.finder.WithData(t)
-	return p.placeWhere(t, func(i int) bool { return !slices.Contains(old, p.nodes[i].ID) })
+	empty := func(i int) bool { return !slices.Contains(old, p.nodes[i].ID) }
+	both := func(i int) bool { return suits(i) && empty(i) }
+	return p.placeWhere(t, both) || p.placeWhere(t, suits) || p.placeWhere(t, empty)
 }
 
 // placeOrWait is placeAtHome for a task whose data is on one node.
@@ -77,10 +96,10 @@ func (p *planner) placeOrWait(t *swarmnet.Task, h homes.Home) bool {
 		p.assignIn(g, t, i)
 	case passing && n.Status.State == swarmnet.NodeReady || passing && !t.Spec.Pinned():
 		p.explain(t, fmt.Errorf("waiting for node %s: %w", n.Name(), why))
-	case t.Spec.Pinned():
+	case !p.finder.FailsOver(t):
 		p.explain(t, p.finder.Waiting(t, h, why))
 	default:
-		return false
+		return t.Spec.LocalVolumes() != nil && p.placeEmpty(t)
 	}
 	return true
 }
@@ -109,12 +128,4 @@ func (p *planner) unfitAway(t *swarmnet.Task, g *group, node int) error {
 		return swarmnet.CauseMaxPerNode.Errorf("it has the data of as many slots as one node may have")
 	}
 	return why
-}
-
-// PlanMove returns the command that begins to move a volume to a node. If it is there already, From equals To.
-func PlanMove(v *state.State, name string, to swarmnet.Node, force bool, now time.Time) (state.BeginMove, error) {
-	if v.Level() < swarmnet.VolumeLevel {
-		return state.BeginMove{}, fmt.Errorf("that needs feature level %d: upgrade all managers", swarmnet.VolumeLevel)
-	}
-	return homes.In(v).Move(name, to, force, now)
 }

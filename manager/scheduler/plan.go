@@ -43,11 +43,6 @@ func Follow(a *agenda.Agenda) {
 		})
 		return done
 	})
-	// The first task with a new volume chooses the node for all that share it, so those with constraints go first.
-	constrained := func(t *swarmnet.Task) int {
-		return min(len(t.Spec.Placement.Constraints), len(t.Spec.LocalVolumes()), 1)
-	}
-	slices.SortStableFunc(todo, func(a, b *swarmnet.Task) int { return constrained(b) - constrained(a) })
 	for _, t := range todo {
 		if !d.Full() {
 			pass.Look(t.Service, func(*agenda.Wait) { p.place(t) })
@@ -226,6 +221,11 @@ func (p *planner) best(t *swarmnet.Task, g *group, may func(node int) bool) int 
 
 func (p *planner) assign(t *swarmnet.Task, node int) bool {
 	id := p.nodes[node].ID
+	if t.Spec.HasData() {
+		if decision := p.finder.Decide(t, id); decision.Volumes != nil {
+			p.d.Do(decision)
+		}
+	}
 	if p.d.Do(state.AssignTask{Task: t.ID, Node: id}).Err != nil {
 		return false
 	}
@@ -256,6 +256,10 @@ func (p *planner) placeOn(t *swarmnet.Task, id swarmnet.NodeID) {
 			return
 		}
 		why = fmt.Errorf("node %s: %w", p.nodes[i].Name(), why)
+	}
+	if c := swarmnet.CauseOf(why); c.Code == swarmnet.CauseVolumeLost {
+		c.Advice = p.finder.LossAdvice(c.Subject, id)
+		why = c.Errorf("%w: %s", why, c.Advice)
 	}
 	p.explain(t, why)
 }

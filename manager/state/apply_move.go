@@ -22,6 +22,9 @@ func (c BeginMove) apply(x *tx) *Rejection {
 		}
 	}
 	for _, name := range c.Volumes {
+		if v, _ := x.s.Volume(name, c.From); x.s.Decides() && !v.Recorded() {
+			x.decide(name, c.From, "", c.Generation-1)
+		}
 		v, _ := x.s.Volume(name, c.From)
 		// With a generation, the source is not superseded by a copy that a failed attempt leaves behind.
 		v.MovesTo, v.Move, v.Generation = c.To, c.Generation, max(v.Generation, 1)
@@ -49,6 +52,10 @@ func (c EndMove) apply(x *tx) *Rejection {
 	if _, r := x.node(to); r != nil && c.Arrived {
 		return r
 	}
+	if c.Arrived && x.s.Decides() {
+		c.arrive(x, names, to)
+		return nil
+	}
 	for _, name := range names {
 		source, _ := x.s.Volume(name, c.From)
 		source.MovesTo, source.Move = "", 0
@@ -70,6 +77,21 @@ func (c EndMove) apply(x *tx) *Rejection {
 		}
 	}
 	return nil
+}
+
+// arrive makes the new copies the current ones. Their node may not have reported them yet.
+func (c EndMove) arrive(x *tx, names []string, to swarmnet.NodeID) {
+	for _, name := range names {
+		source, _ := x.s.Volume(name, c.From)
+		v, _ := x.s.Volume(name, to)
+		v.Missing = false
+		v.HasData = source.MayHaveData()
+		x.putVolume(withoutLoss(v))
+		x.decide(name, to, source.Branch, max(c.Generation, x.s.LastDecision(name)+1))
+	}
+	for _, sl := range x.s.SlotsOnVolumes(c.From, names) {
+		x.carry(sl, to, names)
+	}
 }
 
 // SlotsOnVolumes returns the slots that have one of some volumes of a node.
@@ -107,8 +129,10 @@ func (s *State) CheckMoves(t swarmnet.Task, n swarmnet.Node) error {
 		for _, c := range s.Shared().Copies(u.Name) {
 			if s.Moves(c) && (c.Node == n.ID || c.MovesTo == n.ID) {
 				to, _ := s.Node(c.MovesTo)
-				cause := swarmnet.Cause{Code: swarmnet.CauseVolumeMoves,
-					Advice: "if that was interrupted, run `swarmnet volume move " + c.Name + " " + to.Name() + "`"}
+				from, _ := s.Node(c.Node)
+				command := "`swarmnet volume move " + c.Name + " "
+				cause := swarmnet.Cause{Code: swarmnet.CauseVolumeMoves, Advice: "if that was interrupted, run " +
+					command + to.Name() + "`, or cancel it with " + command + from.Name() + "`"}
 				return cause.Errorf("volume %s is being moved to %s: %s", c.Name, to.Name(), cause.Advice)
 			}
 		}

@@ -26,6 +26,7 @@ func (x *tx) liveService(id swarmnet.ServiceID) (swarmnet.Service, *Rejection) {
 
 func (c CreateService) apply(x *tx) *Rejection {
 	v := swarmnet.Service{ID: c.Service.ID, Spec: c.Service.Spec, SpecVersion: 1}
+	v.AwaitsCompanions = c.Service.AwaitsCompanions
 	switch {
 	case !swarmnet.ValidID(v.ID):
 		return reject(InvalidArgument, "%q is not the id of a service", v.ID)

@@ -56,6 +56,9 @@ func (x *tx) recordHome(t swarmnet.Task) {
 		return
 	default:
 		x.assumeWriting(t, false)
+		if x.s.Decides() && x.s.startsEmpty(sl) { // its release holds for the next node, too
+			sl.Released = true
+		}
 		sl.Node = ""
 	}
 	x.putSlot(sl)
@@ -121,6 +124,9 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 	if r == nil && c.Node != "" {
 		_, r = x.node(c.Node)
 	}
+	if r == nil && c.Decision != nil {
+		r = c.Decision.check(x)
+	}
 	if r != nil {
 		return r
 	}
@@ -158,6 +164,10 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 	for _, t := range away {
 		x.giveUp(t, "its slot was released")
 	}
+	if x.s.Decides() {
+		c.release(x, here)
+		return nil
+	}
 	sl, _ = x.s.Slot(c.Service, c.Slot) // it may hold addresses now
 	sl.Node, sl.Used = c.Node, c.Node != ""
 	if !knowsVolumes {
@@ -176,6 +186,32 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 		x.takeVolumes(next)
 	}
 	return nil
+}
+
+// release stops a slot's tasks, and places it. Without a node, the scheduler decides at the slot's next task. Until then
+// the slot keeps its volumes, which tell its group.
+func (c ReleaseSlot) release(x *tx, tasks []swarmnet.Task) {
+	for _, t := range tasks {
+		if t.Wanted() {
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+		}
+	}
+	if c.Decision != nil {
+		c.Decision.apply(x)
+	}
+	sl, _ := x.s.Slot(c.Service, c.Slot)
+	sl.Carried = false
+	if c.Node != "" {
+		sl.Used = true
+		x.placeSlot(sl, c.Node)
+		return
+	}
+	if len(sl.Writes)+len(sl.Reads) == 0 {
+		sl.Node = ""
+		sl.Used = false
+	}
+	sl.Released = true
+	x.putSlot(sl)
 }
 
 // Rebalancing is the message of a rollout that RebalanceService has begun.

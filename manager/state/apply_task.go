@@ -159,6 +159,9 @@ func (c AssignTask) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "node %s cannot take task %s: %s", n.Name(), t.Name(), why)
 	}
 	t.Node = n.ID
+	if r := x.s.checkCurrent(t); r != nil {
+		return r
+	}
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: x.m.At}
 	put(x, t)
 	for _, e := range x.s.endpointsOf(t.ID) {
@@ -202,6 +205,9 @@ func (s *State) CheckFit(t swarmnet.Task, n swarmnet.Node) error {
 		return swarmnet.CauseOldNode.Errorf(tooOldForPolicy)
 	case t.Spec.Container != nil && n.Description.Containerd == "":
 		return swarmnet.CauseNoContainerd.Errorf("it has no containerd for the image, see `swarmnet doctor` there")
+	}
+	if why := s.checkLosses(t, n); why != nil {
+		return why
 	}
 	if why := s.CheckMoves(t, n); why != nil {
 		return why

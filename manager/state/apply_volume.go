@@ -1,8 +1,10 @@
 package state
 
 import (
+	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -18,13 +20,11 @@ func (c ReportVolumes) apply(x *tx) *Rejection {
 	}
 	for _, report := range c.Reports {
 		v, _ := x.s.Volume(report.Name, n.ID)
-		known := v.Generation
-		v.VolumeReport = report
-		v.Generation = max(known, report.Generation)
-		if v.Generation > known {
-			x.learnChoice(&v)
+		if x.s.Decides() {
+			x.takeReport(v, report)
+		} else {
+			x.takeOldReport(v, report)
 		}
-		x.putVolume(v)
 	}
 	if c.Complete && n.VolumesPending {
 		n.VolumesPending = false
@@ -36,31 +36,83 @@ func (c ReportVolumes) apply(x *tx) *Rejection {
 	return nil
 }
 
-// learnChoice records a choice that the state lacks, as it does after a restore.
-func (x *tx) learnChoice(v *swarmnet.VolumeCopy) {
-	v.Outdated = false
-	for _, o := range x.s.Shared().Copies(v.Name) {
-		switch {
-		case o.Node == v.Node || o.Generation == 0:
-		case o.Generation > v.Generation:
-			v.Outdated = true
-		case o.Generation < v.Generation:
-			x.outdate(*o)
+// lossSinceBackup is the Loss of a copy that was deleted or moved after the backup that the cluster was restored from.
+const lossSinceBackup = 1
+
+// takeReport merges a node's report into the record of its copy.
+func (x *tx) takeReport(v swarmnet.VolumeCopy, report swarmnet.VolumeReport) {
+	was := v
+	v.VolumeReport = report.WithDecisionsOf(was.VolumeReport)
+	learned := report.LastDecision() > was.LastDecision() && x.s.mayLackDecision(report)
+	if learned {
+		x.learnBranch(report)
+		v.VolumeReport = report
+		v.Outdated = v.Left > v.Generation
+	}
+	confirmed := report.HasData || report.Loss != 0 || report.LastDecision() != 0
+	v.Restored = was.Restored && !confirmed
+	if v.Restored {
+		v.Loss = lossSinceBackup
+	}
+	if v.Outdated {
+		v = leftAt(v, v.Left)
+	}
+	x.putVolume(v)
+	switch {
+	case was.Recorded() && v.Branch != was.Branch:
+		x.stopTasksOn(v)
+		x.detachSlots(v)
+	case v.Outdated && !was.Outdated:
+		x.stopTasksOn(v)
+	case v.Lost() && !was.Lost():
+		x.holdBackTasksOn(v)
+	}
+	if learned {
+		x.settle(v.Name, v.Branch)
+	}
+}
+
+// mayLackDecision reports whether the managers may have made the decision that a node reports. Only a restore lets them
+// lose their latest one.
+func (s *State) mayLackDecision(report swarmnet.VolumeReport) bool {
+	last := s.LastDecision(report.Name)
+	if last == 0 || s.recovery().Revision != 0 {
+		last = math.MaxInt64
+	}
+	return report.LastDecision() <= last
+}
+
+// learnBranch frees a slot from its copy, if a node reports a branch that the slot has begun after the backup.
+func (x *tx) learnBranch(report swarmnet.VolumeReport) {
+	slot, _, separate := strings.Cut(report.Branch, "#")
+	if !separate || len(x.s.Shared().Branch(report.Name, report.Branch)) > 0 {
+		return
+	}
+	for _, c := range x.s.Shared().Copies(report.Name) {
+		for _, sl := range slices.Collect(x.s.Shared().SlotsOn(c)) {
+			if x.s.slotName(*sl) == slot && sl.Meta.Created < x.s.recovery().Revision {
+				x.detachSlot(*sl, c.Name)
+			}
 		}
 	}
 }
 
-func (x *tx) outdate(v swarmnet.VolumeCopy) {
-	v.Outdated, v.MovesTo, v.Move = true, "", 0
-	x.putVolume(v)
+// holdBackTasksOn ends the tasks that wait on their node for a lost copy. Their successors wait in the managers, where
+// they are not in the way of an import.
+func (x *tx) holdBackTasksOn(v swarmnet.VolumeCopy) {
+	for _, t := range x.s.TasksOnVolumes(v.Node, []string{v.Name}) {
+		if t.Wanted() && aboutToStart(t) {
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+		}
+	}
 }
 
 // putVolume stores a record, or removes one that is of no further use. Of a removed node, only the current data of
 // services is remembered.
 func (x *tx) putVolume(v swarmnet.VolumeCopy) {
-	keep := !v.Missing
+	keep := !v.Missing || v.Loss != 0
 	if !x.s.nodes.has(string(v.Node)) {
-		keep = v.Generation != 0 && v.MayHaveData() && !v.Outdated
+		keep = v.Current() && (v.MayHaveData() || v.Lost())
 	}
 	switch was, ok := x.s.Volume(v.Name, v.Node); {
 	case !keep && !x.s.Shared().HasSlot(&v):
@@ -102,8 +154,8 @@ func (s *State) volumesOf(t swarmnet.Task) (uses []swarmnet.VolumeUse, job bool)
 	return slices.DeleteFunc(v.Spec.VolumesOn(t, n), invalid), v.Spec.Mode.IsJob()
 }
 
-// takeVolumes lets a task's slot have the volumes on the task's node. It returns the generations of those that it
-// chooses as the current copies.
+// takeVolumes lets a task's slot have the volumes on the task's node. It returns the generations that the task brings
+// to its node.
 func (x *tx) takeVolumes(t swarmnet.Task) (generations map[string]uint64) {
 	if x.s.Level() < swarmnet.VolumeLevel || t.Slot == 0 {
 		return nil
@@ -118,37 +170,22 @@ func (x *tx) takeVolumes(t swarmnet.Task) (generations map[string]uint64) {
 			sl.Reads = append(sl.Reads, u.Name)
 		}
 	}
+	sl.Released = sl.Released && !x.s.Decides()
 	x.putSlot(sl)
+	generations = map[string]uint64{}
 	for _, u := range uses {
-		if u.Writes && u.Follows {
-			if generations == nil {
-				generations = map[string]uint64{}
-			}
+		v, _ := x.s.Volume(u.Name, t.Node)
+		switch {
+		case x.s.Decides() && u.Tracked && v.Branch == "": // a generation alone stands for the main branch
+			generations[u.Name] = v.Generation
+		case !x.s.Decides() && u.Writes && u.Follows:
 			generations[u.Name] = x.choose(u.Name, t.Node, sl.Released || !t.Spec.Pinned())
 		}
 	}
+	if len(generations) == 0 {
+		return nil
+	}
 	return generations
-}
-
-// choose makes a copy the current one, and returns its generation. Older copies of no service become outdated, and all
-// others too if the slot leaves them behind. A copy that another slot writes to never does.
-func (x *tx) choose(name string, node swarmnet.NodeID, leaves bool) uint64 {
-	v, _ := x.s.Volume(name, node)
-	changed := v.Generation == 0 || v.Outdated
-	next := uint64(max(x.m.At.UnixMilli(), 1)) // a counter would repeat itself after a restore
-	for _, o := range x.s.Shared().Copies(name) {
-		next = max(next, o.Generation+1)
-		if o.Node != node && !o.Outdated && o.MayHaveData() && !x.s.Shared().HasWriter(o) &&
-			(leaves || o.Generation == 0 && v.Supersedes(o.VolumeReport)) {
-			x.outdate(*o)
-			changed = true
-		}
-	}
-	if changed {
-		v.Generation, v.Outdated = next, false
-		x.putVolume(v)
-	}
-	return v.Generation
 }
 
 // assumeWriting records whether a task may have changed its volumes, until its node reports on them.
@@ -156,21 +193,11 @@ func (x *tx) assumeWriting(t swarmnet.Task, writing bool) {
 	uses, _ := x.s.volumesOf(t)
 	restored := t.ID != "" && t.Meta.Created < x.s.recovery().Revision // its volume may have been deleted since
 	for _, u := range uses {
-		if v, known := x.s.Volume(u.Name, t.Node); u.Writes && known && !(restored && v.Missing) {
+		v, known := x.s.Volume(u.Name, t.Node)
+		gone := v.Lost() || (restored && v.Missing)
+		if u.Writes && known && !gone {
 			v.Writing, v.Missing = writing, v.Missing && !writing
 			x.putVolume(v)
-		}
-	}
-}
-
-// recordSlotVolumes records the volumes of the slots from before swarmnet.VolumeLevel.
-func (x *tx) recordSlotVolumes() {
-	for _, sl := range slices.Collect(pointers(&x.s.slots)) {
-		v, _ := x.s.Service(sl.Service)
-		if t := v.NextTask(sl.Number); sl.Node != "" && !v.Spec.Mode.IsJob() { // a job may have run on any copy
-			t.Node = sl.Node
-			x.takeVolumes(t)
-			x.assumeWriting(t, sl.Used)
 		}
 	}
 }

@@ -31,7 +31,9 @@ func everyCommand() []Command {
 		Task:     swarmnet.TaskSpec{Command: []string{"sleep", "1"}, StopGracePeriod: time.Second}}
 	return []Command{
 		AnnounceStop{node, 3, true}, AwaitNode{node}, GiveUpTask{task, time.Unix(5, 0).UTC()},
-		ReleaseSlot{service, 2, node, true}, RebalanceService{service, []swarmnet.TaskID{task}},
+		ReleaseSlot{service, 2, node, true, &DecideVolumes{Node: node}}, ForgetVolume{"data", node},
+		DecideVolumes{node, []VolumeChoice{{"data", "db.1#7", 7}}, []string{"s.1"}, service},
+		RebalanceService{service, []swarmnet.TaskID{task}},
 		PutSecret{swarmnet.Secret{Name: "a", Versions: []swarmnet.SecretVersion{{ID: "v", Data: []byte{0}}}},
 			true, true, []string{"a=b"}},
 		RemoveSecret{"v", true}, PruneSecrets{},

@@ -122,6 +122,18 @@ type (
 		Generation uint64
 		Arrived    bool
 	}
+	// DecideVolumes makes the copies on Node the current ones. Tasks on the copies that they replace are stopped.
+	DecideVolumes struct {
+		Node    swarmnet.NodeID
+		Volumes []VolumeChoice
+		Carried []string           // ids of the slots that go along
+		Reserve swarmnet.ServiceID // a new service whose first slot gets the volumes, before it has a task
+	}
+	// ForgetVolume gives up a copy that is lost, or whose node was removed.
+	ForgetVolume struct {
+		Name string
+		Node swarmnet.NodeID
+	}
 	// ConfirmNode accepts a suspected clone as the node.
 	ConfirmNode struct {
 		ID swarmnet.NodeID
@@ -226,6 +238,8 @@ type (
 		Slot    uint32
 		Node    swarmnet.NodeID
 		Stop    bool // stop a task that still runs
+		// Decision goes with a Node from swarmnet.DecisionLevel on. See scheduler.PlanRelease.
+		Decision *DecideVolumes
 	}
 	// RebalanceService begins a rollout that replaces only the given tasks.
 	RebalanceService struct {

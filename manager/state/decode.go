@@ -141,6 +141,10 @@ func (d *decoding) command(m *pb.Command) Command {
 		return BeginMove{u.GetVolumes(), swarmnet.NodeID(u.GetFrom()), swarmnet.NodeID(u.GetTo()), u.GetGeneration()}
 	case *pb.Command_EndMove:
 		return EndMove{swarmnet.NodeID(c.EndMove.GetFrom()), c.EndMove.GetGeneration(), c.EndMove.GetArrived()}
+	case *pb.Command_DecideVolumes:
+		return decodeDecision(c.DecideVolumes)
+	case *pb.Command_ForgetVolume:
+		return ForgetVolume{c.ForgetVolume.GetName(), swarmnet.NodeID(c.ForgetVolume.GetNode())}
 	case *pb.Command_ConfirmNode:
 		return ConfirmNode{swarmnet.NodeID(c.ConfirmNode)}
 	case *pb.Command_ReportPorts:
@@ -230,7 +234,14 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 		return AwaitNode{swarmnet.NodeID(c.AwaitNode)}
 	case *pb.Command_ReleaseSlot:
 		u := c.ReleaseSlot
-		return ReleaseSlot{swarmnet.ServiceID(u.GetService()), u.GetSlot(), swarmnet.NodeID(u.GetNode()), u.GetStop()}
+		out := ReleaseSlot{
+			Service: swarmnet.ServiceID(u.GetService()), Slot: u.GetSlot(), Node: swarmnet.NodeID(u.GetNode()),
+			Stop: u.GetStop(),
+		}
+		if u.GetDecision() != nil {
+			out.Decision = new(decodeDecision(u.GetDecision()))
+		}
+		return out
 	case *pb.Command_RebalanceService:
 		out := RebalanceService{ID: swarmnet.ServiceID(c.RebalanceService.GetId())}
 		for _, id := range c.RebalanceService.GetTasks() {
@@ -281,4 +292,14 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 		d.err = fmt.Errorf("%w: an unknown command", ErrNewer)
 	}
 	return nil
+}
+
+func decodeDecision(m *pb.DecideVolumes) DecideVolumes {
+	c := DecideVolumes{
+		Node: swarmnet.NodeID(m.GetNode()), Carried: m.GetCarried(), Reserve: swarmnet.ServiceID(m.GetReserve()),
+	}
+	for _, v := range m.GetVolumes() {
+		c.Volumes = append(c.Volumes, VolumeChoice{v.GetName(), v.GetBranch(), v.GetAfter()})
+	}
+	return c
 }

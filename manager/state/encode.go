@@ -147,6 +147,10 @@ func encodeCommand(c Command) (*pb.Command, error) {
 	case EndMove:
 		m.Command = &pb.Command_EndMove{EndMove: &pb.EndMove{
 			From: string(c.From), Generation: c.Generation, Arrived: c.Arrived}}
+	case DecideVolumes:
+		m.Command = &pb.Command_DecideVolumes{DecideVolumes: encodeDecision(&c)}
+	case ForgetVolume:
+		m.Command = &pb.Command_ForgetVolume{ForgetVolume: &pb.ForgetVolume{Name: c.Name, Node: string(c.Node)}}
 	case ConfirmNode:
 		m.Command = &pb.Command_ConfirmNode{ConfirmNode: string(c.ID)}
 	case ReportPorts:
@@ -213,6 +217,7 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 			Id: string(c.ID), Version: c.Version, Status: wire.ServiceToProto(swarmnet.Service{Update: c.Status}).GetUpdate()}}
 	case ReleaseSlot:
 		u := &pb.ReleaseSlot{Service: string(c.Service), Slot: c.Slot, Node: string(c.Node), Stop: c.Stop}
+		u.Decision = encodeDecision(c.Decision)
 		m.Command = &pb.Command_ReleaseSlot{ReleaseSlot: u}
 	case RebalanceService:
 		u := &pb.RebalanceService{Id: string(c.ID)}
@@ -288,4 +293,15 @@ func ids[To, From ~string](all []From) (out []To) {
 		out = append(out, To(id))
 	}
 	return out
+}
+
+func encodeDecision(c *DecideVolumes) *pb.DecideVolumes {
+	if c == nil {
+		return nil
+	}
+	m := &pb.DecideVolumes{Node: string(c.Node), Carried: c.Carried, Reserve: string(c.Reserve)}
+	for _, v := range c.Volumes {
+		m.Volumes = append(m.Volumes, &pb.VolumeChoice{Name: v.Name, Branch: v.Branch, After: v.After})
+	}
+	return m
 }

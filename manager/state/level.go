@@ -42,6 +42,9 @@ func (c RaiseLevel) apply(x *tx) *Rejection {
 		if had < swarmnet.VolumeLevel && c.Level >= swarmnet.VolumeLevel {
 			x.recordSlotVolumes()
 		}
+		if had < swarmnet.DecisionLevel && c.Level >= swarmnet.DecisionLevel {
+			x.recordDecisions()
+		}
 	}
 	return nil
 }

@@ -72,6 +72,7 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 		out.Former = nil
 	case x.s.Level() >= swarmnet.SlotLevel:
 		x.awaitNodes(s, out.Former)
+		x.doubtVolumes()
 	}
 	out.State = x.commit()
 	return out, nil

@@ -1,7 +1,9 @@
 package state
 
 import (
+	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -45,4 +47,51 @@ func (r Shared) HasSlot(c *swarmnet.VolumeCopy) bool {
 // HasWriter reports whether a slot has a copy among its Writes.
 func (r Shared) HasWriter(c *swarmnet.VolumeCopy) bool {
 	return r.s.index[byVolumeSlot].hasPrefix(join(c.ID, "w"))
+}
+
+// SlotsOn iterates over the slots that have a copy among their Reads or Writes.
+func (r Shared) SlotsOn(c *swarmnet.VolumeCopy) iter.Seq[*swarmnet.Slot] {
+	return indexed(r.s, byVolumeSlot, c.ID+sep, &r.s.slots)
+}
+
+// Decides reports whether the cluster has swarmnet.DecisionLevel.
+func (s *State) Decides() bool { return s.Level() >= swarmnet.DecisionLevel }
+
+// Branch returns the current and the outdated copies of one branch of a volume.
+func (r Shared) Branch(name, branch string) []*swarmnet.VolumeCopy {
+	other := func(c *swarmnet.VolumeCopy) bool { return !c.Recorded() || c.Branch != branch }
+	return slices.DeleteFunc(r.Copies(name), other)
+}
+
+// NewBranch returns the name for a slot's separate volume: the slot's name, "#" and a number that sorts after those of
+// its earlier branches.
+func (s *State) NewBranch(name, slot string) string {
+	return fmt.Sprintf("%s#%016x", slot, s.LastDecision(name))
+}
+
+// LastDecision returns the highest generation of a volume, or 0 if it has no record.
+func (s *State) LastDecision(name string) uint64 { return lastDecision(s.Shared().Copies(name)) }
+
+func lastDecision(all []*swarmnet.VolumeCopy) (last uint64) {
+	for _, c := range all {
+		last = max(last, c.LastDecision())
+	}
+	return last
+}
+
+// Gone reports whether a copy is lost, or its node was removed.
+func (s *State) Gone(c *swarmnet.VolumeCopy) bool { return c.Lost() || !s.nodes.has(string(c.Node)) }
+
+// checkLosses returns an error if a node has lost the data of one of a task's volumes.
+func (s *State) checkLosses(t swarmnet.Task, n swarmnet.Node) error {
+	if len(t.Spec.Mounts) == 0 {
+		return nil
+	}
+	service, _ := s.Service(t.Service)
+	for _, u := range service.Spec.VolumesOn(t, n) {
+		if v, _ := s.Volume(u.Name, n.ID); v.Lost() {
+			return swarmnet.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing", u.Name)
+		}
+	}
+	return nil
 }

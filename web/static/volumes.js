@@ -57,7 +57,7 @@ function size(bytes) {
   return `${rounded / 1000 ** power} ${["B", "kB", "MB", "GB", "TB", "PB", "EB"][power]}`;
 }
 
-const levels = { current: "good", "per-node": "good", diverged: "warning" };
+const levels = { current: "good", "per-node": "good", diverged: "warning", missing: "warning" };
 const serviceLink = (name) => link(all("service").find((s) => s.name === name)) ?? h("span", name);
 
 function volumeTable(name, { rows, found }, without) {

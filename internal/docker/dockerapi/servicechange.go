@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -95,7 +96,9 @@ func (c *call) createService() error {
 	if err := c.refuseRenamed(spec); err != nil {
 		return err
 	}
-	s, err := c.ops.CreateService(c.ctx, &spec, func() (err error) {
+	client := c.ops
+	client.MoreMayFollow = spec.Labels[compose.LabelStack] != ""
+	s, err := client.CreateService(c.ctx, &spec, func() (err error) {
 		if spec.Name == "" {
 			spec.Name, err = c.ops.FreeServiceName(c.ctx)
 		}

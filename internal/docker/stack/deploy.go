@@ -92,6 +92,7 @@ func (p *Plan) preparations(ctx context.Context, note func(string)) (steps []ste
 type deployment struct {
 	Progress
 	client, poller ops.Client
+	services       []*service
 	slots          chan struct{} // has an item for each service that is being stored
 	stored, ready  map[*service]*event
 	awaited        map[*service]bool // others wait until it is ready
@@ -115,6 +116,7 @@ func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 	d := deployment{
 		Progress: to, client: p.client, poller: throttled(p.client), slots: make(chan struct{}, atOnce),
 		stored: map[*service]*event{}, ready: map[*service]*event{}, awaited: map[*service]bool{},
+		services: p.services,
 	}
 	for _, s := range p.services {
 		d.stored[s], d.ready[s] = &event{done: make(chan struct{})}, &event{done: make(chan struct{})}
@@ -203,7 +205,9 @@ func (d *deployment) store(ctx context.Context, s *service) (ops.Change, error) 
 	if change := s.change(); change.Action != "" {
 		d.Begin(change)
 	}
-	return s.store(ctx, d.client)
+	client := d.client
+	client.Companions = companions(s, d.services)
+	return s.store(ctx, client)
 }
 
 // store creates or updates a service. One that is unchanged only gets its login.

@@ -226,8 +226,8 @@ func (s *service) follows(other *service, seen map[*service]bool) bool {
 	return slices.ContainsFunc(s.needs, func(n need) bool { return n.on.follows(other, seen) })
 }
 
-// constrainedFirst orders new services that share a volume. The first one chooses the node for all, so that should be
-// the one with the most constraints.
+// constrainedFirst orders new services that share a volume. Below swarmnet.DecisionLevel, the first one chooses
+// the node for all, so that should be the one with the most constraints.
 func (p *Plan) constrainedFirst() {
 	added := only(p.services, func(s *service) bool { return s.old == nil && !s.Spec.SpreadsVolumes() })
 	count := func(s *service) int { return len(s.Spec.Task.Placement.Constraints) }

@@ -60,8 +60,10 @@ func (s *schedule) recover() {
 		s.user(state.UpdateNode{ID: n.ID, Spec: n.Spec})
 	}
 	s.run(20 * time.Second)
-	for range 12 {
-		if (s.model != nil || s.data.released) && s.followAdvice() {
+	for quiet, left := 0, 40; quiet < 8 && left > 0 && (s.model != nil || s.data.released); left-- {
+		quiet++
+		if s.followAdvice() {
+			quiet = 0
 			s.run(10 * time.Second)
 		}
 	}

@@ -172,6 +172,7 @@ func (m *manager) sendDelta(ss *served, cost *dispatcher.Cost) {
 		m.end(ss)
 		return
 	}
+	m.sendVolumeRecords(ss)
 	d, changed := ss.feed.Delta(m.view)
 	cost.Add(d, changed)
 	if !changed {

@@ -1,30 +1,50 @@
 package simulation
 
 import (
+	"regexp"
 	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 )
 
-// volumeModel knows where the latest data of each volume is, from the users' commands and the workloads' writes alone.
-// It checks that:
-//   - a task starts on the latest data, unless its slot was released;
-//   - a sandbox on other data gets a warning;
-//   - a prune deletes no data that a service needs;
-//   - the writer of a removed service has ended before another starts on its volume.
+// volumeModel is what users expect of their volumes: a read returns the last acknowledged write, unless a command said
+// otherwise. It sees the specs, the output of commands and the contents of the disks, but no record of the managers.
+// Each workload reads at its start, and writes at its start and its end.
 type volumeModel struct {
-	w *World
-	// latest has the machines with the latest data. There are several only if a user has released some of the slots
-	// that share a volume.
-	latest map[string][]*node
-	// slots has the machine of each slot's last start, and released the slots that may start anywhere.
-	slots    map[modelSlot]*node
-	released map[modelSlot]bool
-	// abandoned has the volumes of released writers that have not started yet. Other tasks may get there first.
-	abandoned map[string]bool
-	// releasedAt has the revision of the last release of each volume. Older tasks that only read may stay behind.
-	releasedAt map[string]uint64
+	w      *World
+	count  write
+	byName map[string]*expectation
+}
+
+// write identifies the contents of a directory.
+type write int
+
+// dataset is one sequence of writes.
+type dataset struct {
+	last write
+	on   *node
+	// ofService is set once a service has read or written it.
+	ofService bool
+	// split is set if a release may have left some of its services with it. The others have gone on without it.
+	split bool
+	// deleted is set if a command has said so. Its services then start on whatever their node has.
+	deleted bool
+}
+
+// expectation is what users know about one name.
+type expectation struct {
+	// datasets has several only after a command has said so.
+	datasets []*dataset
+	seen     map[modelSlot]*dataset
+	// separate is set once a command has said that some services have a volume of their own under this name.
+	separate bool
+	// releases counts the commands that have said that the data stays behind. Each allows one other start.
+	releases int
+	// released has the services of the volume at the last of these commands.
+	released []swarmnet.ServiceSpec
+	// apart has the names of the slots that were rightly given no dataset, although there are some.
+	apart map[string]bool
 }
 
 type modelSlot struct {
@@ -32,94 +52,231 @@ type modelSlot struct {
 	number  uint32
 }
 
-// users returns the slots of existing services that mount a volume, with true for those of lasting writers.
-func (m *volumeModel) users(name string) map[modelSlot]bool {
-	out := map[modelSlot]bool{}
-	for v := range m.w.group.truth().Services() {
-		for number := uint32(1); number <= mostMembers && !v.Removing; number++ {
-			slot, u := modelSlot{v.ID, number}, v.NextTask(number).SpecOn(swarmnet.Node{}).LocalVolumes()[0]
-			if u.Name == name && (number <= max(v.Spec.Replicas, 1) || m.slots[slot] != nil) {
-				out[slot] = u.Writes && !v.Spec.Mode.IsJob()
-			}
+func (m *volumeModel) of(name string) *expectation {
+	if m.byName[name] == nil {
+		m.byName[name] = &expectation{seen: map[modelSlot]*dataset{}, apart: map[string]bool{}}
+	}
+	return m.byName[name]
+}
+
+// ending returns the dataset with a last write, or nil.
+func (e *expectation) ending(w write) *dataset {
+	for _, d := range e.datasets {
+		if d.last == w {
+			return d
 		}
 	}
-	return out
+	return nil
 }
 
-func (m *volumeModel) hasLatest(n *node, name string) bool {
-	return len(m.latest[name]) == 0 || slices.Contains(m.latest[name], n)
+// drop ends the expectation of a dataset.
+func (e *expectation) drop(d *dataset) {
+	e.datasets = slices.DeleteFunc(e.datasets, func(o *dataset) bool { return o == d })
 }
+
+var (
+	saysSeparate = regexp.MustCompile(`(?:cannot share|has a separate|share) volume (\w+)`)
+	saysLeft     = regexp.MustCompile(`the data of volume (\w+) stays`)
+)
+
+// hears takes the output of a command.
+func (m *volumeModel) hears(lines []string) {
+	for _, line := range lines {
+		m.w.note("  it says: %s", line)
+		if words := saysSeparate.FindStringSubmatch(line); words != nil {
+			m.of(words[1]).separate = true
+		}
+		if words := saysLeft.FindStringSubmatch(line); words != nil {
+			m.of(words[1]).releases++
+			m.of(words[1]).released = m.sharing(words[1])
+		}
+	}
+}
+
+// deleted records that a command has named the data on a machine as deleted, replaced or forgotten.
+func (m *volumeModel) deleted(n *node, name string) {
+	e := m.of(name)
+	for _, d := range slices.Clone(e.datasets) {
+		if d.on == n {
+			d.deleted = true
+			e.drop(d)
+		}
+	}
+}
+
+// pruned is deleted for a command that must spare the data of existing services.
+func (m *volumeModel) pruned(n *node, name string) {
+	e := m.of(name)
+	for v := range m.w.group.truth().Services() {
+		d := e.seen[modelSlot{v.ID, 1}]
+		uses := !v.Removing && slices.Contains(e.datasets, d) && d.on == n
+		if uses && !d.split && e.releases == 0 && !m.failsOver(name) {
+			m.w.fail("a prune deletes %s on %s, which %s uses", name, n.name, v.Spec.Name)
+		}
+	}
+	m.deleted(n, name)
+}
+
+// moved records that a command has reported a move as complete.
+func (m *volumeModel) moved(name string, from, to *node) {
+	for _, d := range m.of(name).datasets {
+		if d.on == from {
+			d.on = to
+		}
+	}
+}
+
+// usedByService reports whether a volume has data, and services have used all of it.
+func (m *volumeModel) usedByService(name string) bool {
+	all := m.of(name).datasets
+	return len(all) > 0 && !slices.ContainsFunc(all, func(d *dataset) bool { return !d.ofService })
+}
+
+// wanted reports whether users expect a task to run. Its node may not have heard of their last command yet.
+func (m *volumeModel) wanted(t swarmnet.Task) bool {
+	now, exists := m.w.group.truth().Task(t.ID)
+	return t.Standalone() || (exists && now.Wanted())
+}
+
+// sharesName reports whether a task should see the data of other services. Additional replicas have their node's.
+func sharesName(t swarmnet.Task, name string) bool { return t.Slot <= 1 || name[len(name)-1] == '2' }
 
 func (m *volumeModel) starts(l *workload) {
-	truth, u, slot := m.w.group.truth(), l.task.Spec.LocalVolumes()[0], modelSlot{l.task.Service, l.task.Slot}
+	truth := m.w.group.truth()
 	v, _ := truth.Service(l.task.Service)
 	if v.Spec.Mode.IsJob() {
 		m.w.after(2*time.Second, func() { l.end(0) })
 	}
-	if t, ok := truth.Task(l.task.ID); !ok || !t.Wanted() { // its node has not heard of the last command yet
+	if !m.wanted(l.task) {
 		return
 	}
 	for _, id := range sorted(l.n.loads) {
 		o := l.n.loads[id]
 		was, exists := truth.Service(o.task.Service)
-		replaced := !exists || was.Removing && was.Meta.Updated < v.Meta.Created
-		if o.there() && replaced && u.Writes && o.task.Spec.LocalVolumes()[0] == u {
+		replaced := !exists || (was.Removing && was.Meta.Updated < v.Meta.Created)
+		shared := func(name string) bool { return slices.Contains(o.task.Spec.WritableVolumes(), name) }
+		if o.there() && replaced && slices.ContainsFunc(l.task.Spec.WritableVolumes(), shared) {
 			m.w.fail("%s starts beside %s, whose service was removed", l.task.SlotName(), o.task.SlotName())
 		}
 	}
-	if m.abandoned[u.Name] && !m.hasLatest(l.n, u.Name) && !m.released[slot] {
-		m.latest[u.Name], m.abandoned[u.Name] = append(m.latest[u.Name], l.n), false
-	}
-	moved := m.released[slot]
-	stays := m.slots[slot] == l.n || l.task.Meta.Created < m.releasedAt[u.Name]
-	if !moved && !m.hasLatest(l.n, u.Name) && (u.Writes || !stays) {
-		m.w.fail("%s starts on %s, and the latest data of %s is on %s",
-			l.task.SlotName(), l.n.name, u.Name, m.latest[u.Name][0].name)
-	}
-	m.slots[slot] = l.n
-	m.w.after(time.Second, func() { // a release lasts until the managers have seen a task run
-		if t, _ := m.w.group.truth().Task(l.task.ID); t.Wanted() && t.Status.State == swarmnet.TaskRunning {
-			delete(m.released, slot)
+	m.readsAll(l.task, l.n)
+}
+
+func (m *volumeModel) readsAll(t swarmnet.Task, n *node) {
+	for _, u := range t.Spec.LocalVolumes() {
+		if sharesName(t, u.Name) {
+			m.reads(t, n, u.Name)
 		}
-	})
-	if u.Writes && (moved || len(m.latest[u.Name]) == 0) {
-		delete(m.abandoned, u.Name)
-		m.moves(u.Name, l.n)
 	}
 }
 
-// moves makes the copy on a machine the latest. Others stay so only while a slot writes to them.
-func (m *volumeModel) moves(name string, to *node) {
-	stay := map[*node]bool{to: true}
-	for slot, writes := range m.users(name) {
-		if writes && m.slots[slot] == nil { // it is about to start on one of them
-			for _, n := range m.latest[name] {
-				stay[n] = true
+func (m *volumeModel) reads(t swarmnet.Task, n *node, name string) {
+	e := m.of(name)
+	slot := modelSlot{t.Service, t.Slot}
+	expected := e.datasets
+	isNew := t.Standalone() || !slices.Contains(e.datasets, e.seen[slot])
+	if !isNew {
+		expected = []*dataset{e.seen[slot]}
+	}
+	got := e.ending(n.volumes.dirs[name].content)
+	switch {
+	case len(expected) == 0 || slices.Contains(expected, got):
+	case isNew && e.separate && m.mayHaveOwn(t, expected):
+	case e.apart[t.SlotName()] || !slices.ContainsFunc(expected, isWhole):
+	case e.seen[slot] != nil && e.seen[slot].deleted && e.seen[slot].on == n:
+	case m.failsOver(name):
+		m.leave(name, n, expected)
+	case e.releases > 0:
+		e.releases--
+		m.leave(name, n, expected)
+	default:
+		m.w.fail("%s reads write %d of %s on %s, but the last one is %d on %s",
+			t.SlotName(), n.volumes.dirs[name].content, name, n.name, expected[0].last, expected[0].on.name)
+	}
+	if got != nil {
+		got.on = n
+		got.ofService = got.ofService || !t.Standalone()
+	}
+	e.seen[slot] = got
+	e.apart[t.SlotName()] = got == nil && len(e.datasets) > 0
+}
+
+func isWhole(d *dataset) bool { return !d.split }
+
+// leave drops datasets after a start without them, unless a service's constraints keep it from following.
+func (m *volumeModel) leave(name string, to *node, left []*dataset) {
+	e := m.of(name)
+	stays := false
+	for _, spec := range append(m.sharing(name), e.released...) {
+		stays = stays || (!spec.Mode.IsJob() && !allows(spec.Task, to))
+	}
+	e.separate = e.separate || stays
+	for _, d := range slices.Clone(left) {
+		d.split = true
+		if !stays && len(left) == 1 {
+			e.drop(d)
+		}
+	}
+}
+
+// sharing returns the services that mount a volume, or another one of such a service.
+func (m *volumeModel) sharing(name string) (specs []swarmnet.ServiceSpec) {
+	for names, i := []string{name}, 0; i < len(names); i++ {
+		for v := range m.w.group.truth().Shared().ServicesByVolume(names[i]) {
+			specs = append(specs, v.Spec)
+			for _, u := range v.Spec.Task.LocalVolumes() {
+				if !slices.Contains(names, u.Name) {
+					names = append(names, u.Name)
+				}
 			}
 		}
-		stay[m.slots[slot]] = stay[m.slots[slot]] || writes
 	}
-	m.latest[name] = slices.DeleteFunc(slices.Clone(m.w.nodes), func(n *node) bool { return !stay[n] })
+	return specs
 }
 
-// release records a release. to is nil if it names no node.
-func (m *volumeModel) release(v swarmnet.Service, number uint32, to *node) {
-	slot, u := modelSlot{v.ID, number}, v.NextTask(number).SpecOn(swarmnet.Node{}).LocalVolumes()[0]
-	m.released[slot], m.releasedAt[u.Name] = true, m.w.group.truth().Revision()
-	m.abandoned[u.Name] = m.abandoned[u.Name] || u.Writes && to == nil
-	if to != nil && u.Writes && !m.hasLatest(to, u.Name) {
-		m.latest[u.Name] = append(m.latest[u.Name], to)
-	}
+func allows(t swarmnet.TaskSpec, n *node) bool {
+	return t.Placement.Matcher()(swarmnet.Node{Description: n.description()})
 }
 
-func (m *volumeModel) pruned(n *node, name string) {
-	users := m.users(name)
-	needed := len(users) > 0
-	for slot := range users {
-		needed = needed && !m.released[slot]
+// mayHaveOwn reports whether a task is a replica, or cannot run where the data is.
+func (m *volumeModel) mayHaveOwn(t swarmnet.Task, others []*dataset) bool {
+	v, _ := m.w.group.truth().Service(t.Service)
+	return v.Spec.Replicas > 1 || !slices.ContainsFunc(others, func(d *dataset) bool { return allows(t.Spec, d.on) })
+}
+
+// failsOver reports whether the services of a volume have asked to start without it.
+func (m *volumeModel) failsOver(name string) bool { return name == cacheVolume }
+
+// writes returns the new contents of a volume. A nil model only makes it non-empty.
+func (m *volumeModel) writes(t swarmnet.Task, n *node, name string) write {
+	if m == nil {
+		return 1
 	}
-	if needed && slices.Equal(m.latest[name], []*node{n}) && n.volumes.dirs[name].HasData {
-		m.w.fail("a prune deletes %s on %s, which a service needs", name, n.name)
+	m.count++
+	e := m.of(name)
+	d := e.ending(n.volumes.dirs[name].content)
+	if d == nil && m.wanted(t) && sharesName(t, name) && n.loads[t.ID] == nil { // it has just passed its read
+		d = &dataset{on: n, ofService: !t.Standalone()}
+		e.datasets = append(e.datasets, d)
+		e.seen[modelSlot{t.Service, t.Slot}] = d
+		delete(e.apart, t.SlotName())
 	}
-	m.latest[name] = slices.DeleteFunc(m.latest[name], func(o *node) bool { return o == n })
+	if d != nil && d.on == n {
+		d.last = m.count
+	}
+	return m.count
+}
+
+// allRead lets each running workload read again, so that none stays on an old copy unnoticed.
+func (m *volumeModel) allRead() {
+	for _, e := range m.byName {
+		e.releases = 0
+	}
+	for _, n := range m.w.nodes {
+		for _, id := range sorted(n.loads) {
+			if l := n.loads[id]; l.there() {
+				m.readsAll(l.task, n)
+			}
+		}
+	}
 }

@@ -4,42 +4,70 @@ import (
 	"slices"
 	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/inventory"
-	"github.com/swarmnet/swarmnet/manager/dispatcher"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// move does the steps of `volume move`. After any of them it may fail, or its manager may vanish.
-func (s *schedule) move(to *node) {
-	truth, name := s.group.truth(), s.someVolume().Source+[]string{"", "", "1"}[s.rnd.IntN(3)]
+// move does the steps of `volume move`, and returns the managers' refusal. If faulty is set, it may fail after any step,
+// or its manager may vanish.
+func (s *schedule) move(name string, to *node, faulty bool) error {
+	truth := s.group.truth()
 	target, _ := truth.Node(to.id)
 	begin, err := scheduler.PlanMove(truth, name, target, false, to.clock())
 	from := s.byID[begin.From]
-	if err != nil || begin.From == begin.To || !s.connected(from) || !s.connected(to) || !s.commits(begin) {
-		return
+	if source, _ := truth.Volume(name, to.id); err == nil && source.MovesTo != "" {
+		s.commits(state.EndMove{From: to.id, Generation: source.Move})
 	}
-	s.note("move %s from %s to %s", name, from.name, to.name)
+	if err != nil || begin.From == begin.To || !s.connected(from) || !s.connected(to) || !s.commits(begin) {
+		return err
+	}
+	s.note("move %s from %s to %s", begin.Volumes, from.name, to.name)
 	s.run(s.between(4*time.Second, 12*time.Second))
-	source, exists := from.volumes.dirs[name]
-	goesOn := func() bool { return s.connected(from) && s.connected(to) && s.rnd.IntN(6) != 0 }
-	copied := exists && goesOn() && s.group.truth().TasksOnVolumes(from.id, begin.Volumes) == nil
-	if copied {
-		s.note("%s is copied", name)
-		to.volumes.dirs[name] = inventory.Contents{HasData: source.HasData, Newest: to.clock()}
-		to.volumes.changes++
-		to.daemon.uses.Change(name, func(u *inventory.Use) { u.Deleted, u.Service, u.Generation = true, "", 0 })
-		to.daemon.stepVolumes()
-		s.run(s.between(0, time.Second/10))
+	lucky := func() bool { return !faulty || s.rnd.IntN(6) != 0 }
+	goesOn := func() bool { return s.connected(from) && s.connected(to) && lucky() }
+	copied := s.group.truth().TasksOnVolumes(from.id, begin.Volumes) == nil
+	for _, name := range begin.Volumes {
+		source, exists := from.volumes.dirs[name]
+		copied = copied && exists && goesOn() && !from.mounts(name) && !to.mounts(name)
+		if copied {
+			s.note("%s is copied", name)
+			s.install(to, name, source.content)
+		}
 	}
 	end := state.EndMove{From: begin.From, Generation: begin.Generation, Arrived: copied && goesOn()}
-	if s.rnd.IntN(6) != 0 && s.commits(end) && end.Arrived {
-		s.note("%s has arrived", name)
-		s.model.arrived(name, from, to)
-		generation := dispatcher.NeedsOf(s.group.truth(), to.id, begin.Volumes).GetGenerations()[name]
-		to.daemon.uses.Change(name, func(u *inventory.Use) { u.Generation = generation })
-		to.daemon.stepVolumes()
+	if lucky() && s.commits(end) && end.Arrived {
+		s.note("%s has arrived", begin.Volumes)
+		for _, name := range begin.Volumes {
+			s.model.moved(name, from, to)
+		}
 	}
+	return nil
+}
+
+// install is the end of an import.
+func (s *schedule) install(n *node, name string, content write) {
+	n.volumes.create(name, content, n.clock())
+	n.daemon.uses.Change(name, func(u *inventory.Use) { u.Replaced = true })
+	n.daemon.stepVolumes()
+	s.run(s.between(0, time.Second/10))
+}
+
+// mounts reports whether a task of a node with a daemon uses a volume, or is about to.
+func (n *node) mounts(name string) bool {
+	named := func(m swarmnet.Mount) bool { return m.Source == name }
+	for _, t := range n.daemon.set.Tasks {
+		if !t.Status.State.Terminal() && slices.ContainsFunc(t.Spec.Mounts, named) {
+			return true
+		}
+	}
+	for _, l := range n.loads {
+		if l.there() && slices.ContainsFunc(l.task.Spec.Mounts, named) {
+			return true
+		}
+	}
+	return false
 }
 
 // commits reports whether the managers have taken a command.
@@ -56,22 +84,6 @@ func (s *schedule) cancelMoves() {
 	for c := range s.group.truth().Shared().Volumes() {
 		if c.MovesTo != "" {
 			s.group.commit([]state.Command{state.EndMove{From: c.Node, Generation: c.Move}})
-		}
-	}
-}
-
-// arrived records a move. From now on, no task may start on the source.
-func (m *volumeModel) arrived(name string, from, to *node) {
-	if !m.hasLatest(from, name) && !m.abandoned[name] {
-		m.w.fail("%s was moved from %s, and its latest data is on %s", name, from.name, m.latest[name][0].name)
-	}
-	if len(m.latest[name]) > 0 {
-		others := slices.DeleteFunc(m.latest[name], func(n *node) bool { return n == from || n == to })
-		m.latest[name] = append(others, to)
-	}
-	for slot := range m.users(name) {
-		if m.slots[slot] == from {
-			m.slots[slot] = to
 		}
 	}
 }

@@ -1,57 +1,86 @@
 package simulation
 
 import (
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/inventory"
 )
 
-// volumes are the directories on a machine's disk, with the stored ledger. It implements inventory.Disk.
-type volumes struct {
-	dirs    map[string]inventory.Contents
-	changes int64
-	ledger  inventory.Ledger
+// checkVolumesEvery is the interval of the inventory.
+const checkVolumesEvery = 4 * time.Second
+
+// directory is a volume on one machine.
+type directory struct {
+	inode   uint64
+	content write // the last write that it has, or 0
+	changed time.Time
 }
 
-func (v *volumes) Names() ([]string, error)            { return sorted(v.dirs), nil }
-func (v *volumes) Scan(name string) inventory.Contents { return v.dirs[name] }
+// volumes are the directories on a machine's disk, with the stored ledger. It implements inventory.Disk.
+type volumes struct {
+	dirs      map[string]directory
+	unmounted map[string]directory
+	changes   int64
+	ledger    inventory.Ledger
+}
+
+func (v *volumes) Names() ([]string, error)     { return sorted(v.dirs), nil }
+func (v *volumes) Directory(name string) uint64 { return v.dirs[name].inode }
+
+func (v *volumes) Scan(name string) inventory.Contents {
+	return inventory.Contents{HasData: v.dirs[name].content != 0, Newest: v.dirs[name].changed}
+}
 
 // Stamp does not change with later writes, as if they were in a subdirectory.
 func (v *volumes) Stamp(name string) int64 {
-	switch c, exists := v.dirs[name]; {
-	case name == "":
+	if name == "" {
 		return v.changes
-	case c.HasData:
-		return 2
-	case exists:
-		return 1
 	}
-	return 0
+	d := v.dirs[name]
+	return int64(2*d.inode) + int64(min(uint(d.content), 1))
+}
+
+// create puts a new directory in the place of a volume.
+func (v *volumes) create(name string, content write, now time.Time) {
+	v.changes++
+	v.dirs[name] = directory{uint64(v.changes), content, now}
 }
 
 // touch creates the volumes of a task, and writes to those that it may change.
 func (n *node) touch(t swarmnet.Task) {
 	v := &n.volumes
 	for _, u := range t.Spec.LocalVolumes() {
-		c, exists := v.dirs[u.Name]
-		if u.Writes {
-			c = inventory.Contents{HasData: true, Newest: n.clock()}
+		if _, exists := v.dirs[u.Name]; !exists {
+			v.create(u.Name, 0, n.clock())
 		}
-		if !exists {
-			v.changes++
+		if d := v.dirs[u.Name]; u.Writes {
+			d.content = n.w.model.writes(t, n, u.Name)
+			d.changed = n.clock()
+			v.dirs[u.Name] = d
 		}
-		v.dirs[u.Name] = c
 	}
+}
+
+// lacksData is the agent's check before a start.
+func (n *node) lacksData(t swarmnet.TaskSpec) bool {
+	return slices.ContainsFunc(t.LocalVolumes(), func(u swarmnet.VolumeUse) bool {
+		return n.volumes.ledger.Volumes[u.Name].LacksData(&n.volumes, u.Name)
+	})
 }
 
 // openVolumes does what an agent does at its start.
 func (d *daemon) openVolumes() {
+	if d.volumes.unmounted == nil {
+		d.volumes.unmounted = map[string]directory{}
+	}
 	d.volumes.changes++ // a new daemon reads the list
 	d.former = d.volumes.ledger.Join("simulated", inventory.Identity{Node: d.id, Machine: d.description().Machine()})
 	d.reports.Put(d.volumes.ledger.Reports())
 	d.followVolumes(d.set.Tasks)
 	d.stepVolumes()
+	d.periodic(checkVolumesEvery, d.stepVolumes)
 }
 
 func (d *daemon) followVolumes(tasks map[swarmnet.TaskID]swarmnet.Task) {
@@ -72,4 +101,15 @@ func (m *manager) reportVolumes(ss *served, reports []swarmnet.VolumeReport, com
 	ss.volumes.Node, ss.volumes.Epoch = ss.feed.Node, ss.feed.Epoch
 	ss.pending = append(ss.pending, ss.volumes.Take(m.view, reports, complete)...)
 	m.commitReports(ss)
+	m.sendVolumeRecords(ss)
+}
+
+func (m *manager) sendVolumeRecords(ss *served) {
+	a := ss.stream.agent
+	for _, c := range ss.volumes.Records(m.view) {
+		ss.stream.tell(a.guard(func() {
+			a.daemon.uses.Change(c.Name, func(u *inventory.Use) { u.Record = c })
+			a.daemon.stepVolumes()
+		}))
+	}
 }

@@ -1,19 +1,18 @@
 package simulation
 
 import (
-	"maps"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/dispatcher"
-	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// mostMembers is the largest size of the service with a volume for each slot.
-const mostMembers = 2
+// cacheVolume is the volume of the services that ask for a failover.
+const cacheVolume = "cache"
 
 // RunWithVolumes simulates the commands of users who have data, mixed with outages. See volumeModel for what must hold.
 func RunWithVolumes(seed uint64) (failures, trace []string) { return runVolumeUsers(seed, 0) }
@@ -23,197 +22,188 @@ func RunWithMoves(seed uint64) (failures, trace []string) { return runVolumeUser
 
 func runVolumeUsers(seed uint64, moves int) (failures, trace []string) {
 	s := withData(seed)
-	s.model = &volumeModel{
-		s.World, map[string][]*node{}, map[modelSlot]*node{}, map[modelSlot]bool{}, map[string]bool{},
-		map[string]uint64{},
-	}
-	for range 3 {
-		s.deploy()
-	}
+	s.model = &volumeModel{w: s.World, byName: map[string]*expectation{}}
+	s.deploy(3)
 	s.run(5 * time.Second)
 	backup := s.group.truth()
 	for range 50 {
-		switch n := s.nodes[s.rnd.IntN(len(s.nodes))]; s.rnd.IntN(24 + moves) {
+		switch n := s.someNode(); s.rnd.IntN(30 + moves) {
 		case 0:
-			s.restore(backup)
-			for _, n := range s.nodes {
-				if _, known := backup.Node(n.id); !known {
-					s.rejoin(n)
-				}
-			}
+			s.restoreAndRejoin(backup)
 		case 1:
 			s.rejoin(s.nodes[managers+s.rnd.IntN(len(s.nodes)-managers)])
 		case 2, 3:
 			s.user(s.availability(n))
-		case 4, 5:
+		case 4, 5, 6:
 			s.followAdvice()
-		case 6, 7, 8:
+		case 7, 8, 9:
 			s.prune(n)
-		case 9:
-			s.runSandbox(n)
 		case 10:
-			s.kill(n)
+			s.runSandbox(n)
 		case 11:
+			s.kill(n)
+		case 12:
 			s.reboot(n)
-		case 12, 13:
+		case 13, 14:
 			s.outage()
-		case 14, 15, 16:
-			s.deploy()
-		case 17, 18, 19, 20, 21, 22, 23:
+		case 15, 16, 17:
+			s.deploy(1 + s.rnd.IntN(4)/3)
+		case 18, 19, 20, 21, 22, 23, 24, 25:
 			s.edit(n)
+		case 26:
+			s.note("the cluster is backed up")
+			backup = s.group.truth()
+		case 27:
+			s.importBackup(n)
+		case 28:
+			s.bootWithoutDisk(n)
+		case 29:
+			s.forceRemove(n)
 		default:
-			s.move(n)
+			_ = s.move(s.someVolume()+[]string{"", "", "1"}[s.rnd.IntN(3)], n, true) // many are refused
 		}
 		s.run(s.between(0, 4*time.Second))
 	}
 	s.cancelMoves()
 	s.recover()
+	s.model.allRead()
 	return s.failures, s.trace
 }
 
-func (s *schedule) someVolume() swarmnet.Mount {
-	return swarmnet.Mount{Type: swarmnet.MountVolume, Source: []string{"a", "b"}[s.rnd.IntN(2)], Target: "/data"}
+func (s *schedule) someNode() *node    { return s.nodes[s.rnd.IntN(len(s.nodes))] }
+func (s *schedule) someVolume() string { return []string{"a", "b"}[s.rnd.IntN(2)] }
+
+func volumeMount(name string, readOnly bool) swarmnet.Mount {
+	return swarmnet.Mount{Type: swarmnet.MountVolume, Source: name, Target: "/" + name[:1], ReadOnly: readOnly}
 }
 
-// deploy creates a service, unless its name is taken.
-func (s *schedule) deploy() {
-	spec, mount := swarmnet.DefaultServiceSpec(), s.someVolume()
-	spec.Update.Monitor, spec.Update.FailureAction = time.Second, swarmnet.FailureContinue
-	t, kind := &spec.Task, []string{"db", "db", "app", "reader", "backup", "members"}[s.rnd.IntN(6)]
-	t.Container, t.StopGracePeriod, t.Restart.Delay = &swarmnet.Container{Image: "x"}, 5*time.Second, 0
-	spec.Name = kind + "-" + mount.Source
+// someService returns the spec of a service with data.
+func (s *schedule) someService() swarmnet.ServiceSpec {
+	kinds := []string{"db", "db", "app", "reader", "job", "members", "backup", "pinned", "cache"}
+	kind := kinds[s.rnd.IntN(len(kinds))]
+	volume := s.someVolume()
+	spec := swarmnet.DefaultServiceSpec()
+	spec.Name = kind + "-" + volume
+	spec.Update.Monitor = time.Second
+	spec.Update.FailureAction = swarmnet.FailureContinue
+	t := &spec.Task
+	t.Container = &swarmnet.Container{Image: "x"}
+	t.StopGracePeriod = 5 * time.Second
+	t.Restart.Delay = 0
+	t.Mounts = []swarmnet.Mount{volumeMount(volume, kind == "reader")}
 	switch kind {
-	case "reader":
-		mount.ReadOnly = true
-	case "backup":
-		spec.Mode, t.Restart.Condition = swarmnet.ReplicatedJob, swarmnet.RestartOnFailure
-		mount.ReadOnly = s.rnd.IntN(2) == 0
+	case "app":
+		others := []swarmnet.Mount{
+			{Type: swarmnet.MountBind, Source: "/srv"}, {Type: swarmnet.MountBind, Source: "/etc", ReadOnly: true},
+			{Type: swarmnet.MountVolume}, {Type: swarmnet.MountTmpfs},
+		}
+		t.Mounts = append(t.Mounts, others[s.rnd.IntN(len(others))])
+		t.Mounts[1].Target = "/other"
+	case "job":
+		spec.Mode = swarmnet.ReplicatedJob
+		t.Restart.Condition = swarmnet.RestartOnFailure
+		t.Mounts[0].ReadOnly = s.rnd.IntN(2) == 0
 	case "members":
-		spec.Replicas, mount.Source = mostMembers, mount.Source+"{{.Task.Slot}}"
+		spec.Replicas = 2
+		t.Mounts[0].Source += "{{.Task.Slot}}"
+	case "backup":
+		t.Mounts = []swarmnet.Mount{volumeMount("a", true), volumeMount("b", true)}
+	case "pinned":
+		t.Placement.Constraints = []string{"node.hostname==" + s.someNode().name}
+	case "cache":
+		t.Mounts[0].Source = cacheVolume
+		t.NodeLoss.Action = swarmnet.NodeLossReplace
 	}
-	t.Mounts = []swarmnet.Mount{mount}
-	s.note("deploy %s, read-only: %t", spec.Name, mount.ReadOnly)
-	s.user(s.createService(spec))
+	return spec
 }
 
-// edit removes, renames, scales, updates or constrains a service.
+// deploy creates the services of a stack whose names are free, in the way of our client or of Docker's.
+func (s *schedule) deploy(count int) {
+	var specs []swarmnet.ServiceSpec
+	for range count {
+		specs = append(specs, s.someService())
+	}
+	byDocker := s.rnd.IntN(2) == 0
+	for i, spec := range specs {
+		req := &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec), MoreMayFollow: byDocker}
+		if !byDocker {
+			req.Companions = ordered.Map(specs[i+1:], wire.ServiceSpecToProto)
+		}
+		s.note("deploy %s %v, which writes %v", spec.Name, spec.Task.Placement.Constraints, spec.Task.WritableVolumes())
+		s.store(req)
+		s.run(s.between(0, time.Second/2))
+	}
+}
+
+func (s *schedule) store(req *pb.CreateServiceRequest) {
+	_, taken := s.group.truth().ServiceByName(req.GetSpec().GetName())
+	if api, ctx := s.api(); s.group.leader != nil && !taken {
+		s.succeeds(api.CreateService(ctx, req))
+	}
+}
+
+// succeeds takes the answer of a command that must not be refused.
+func (s *schedule) succeeds(answer *pb.Service, err error) {
+	if err != nil {
+		s.fail("the command is refused: %v", err)
+	}
+	if s.model != nil {
+		s.model.hears(answer.GetStatus().GetWarnings())
+	}
+}
+
+// edit changes a service with one of the commands for that.
 func (s *schedule) edit(n *node) {
-	all := slices.Collect(s.group.truth().Services())
-	if len(all) == 0 {
+	all := slices.DeleteFunc(slices.Collect(s.group.truth().Services()), func(v swarmnet.Service) bool { return v.Removing })
+	if len(all) == 0 || s.group.leader == nil {
 		return
 	}
+	api, ctx := s.api()
 	v := all[s.rnd.IntN(len(all))]
-	action := []string{"rm", "redeploy", "rename", "scale", "constrain", "update"}[s.rnd.IntN(6)]
+	actions := []string{"rm", "redeploy", "rename", "scale", "scale", "constrain", "update", "rollback", "release"}
+	action := actions[s.rnd.IntN(len(actions))]
 	s.note("%s %s (%s)", action, v.Spec.Name, n.name)
 	switch action {
 	case "rm":
-		s.user(state.RemoveService{ID: v.ID})
+		s.commits(state.RemoveService{ID: v.ID})
 		return
 	case "rename":
 		v.Spec.Name += "2"
 		fallthrough
 	case "redeploy":
-		s.user(state.RemoveService{ID: v.ID}, s.createService(v.Spec))
+		s.commits(state.RemoveService{ID: v.ID})
+		s.store(&pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(v.Spec)})
+		return
+	case "rollback":
+		if v.Previous != nil {
+			s.succeeds(api.RollbackService(ctx, &pb.ObjectRef{Ref: string(v.ID)}))
+		}
+		return
+	case "release": // it may be refused, because nothing has advised it
+		req := &pb.ReleaseSlotRequest{Service: string(v.ID), Slot: 1, Node: string(n.id), Stop: s.rnd.IntN(2) == 0}
+		answer, _ := api.ReleaseSlot(ctx, req)
+		s.succeeds(answer, nil)
 		return
 	case "scale":
-		v.Spec.Replicas = 1 - min(v.Spec.Replicas, 1)
+		v.Spec.Replicas = []uint32{1, 2 * s.rnd.Uint32N(2), 1}[v.Spec.Replicas]
+		s.note("  to %d", v.Spec.Replicas)
 	case "constrain":
 		v.Spec.Task.Placement.Constraints = []string{"node.hostname==" + n.name}
 	case "update":
 		v.Spec.Task.ForceUpdate++
 		v.Spec.Task.Placement.Constraints = nil
 	}
-	s.user(state.UpdateService{ID: v.ID, Spec: v.Spec})
+	s.succeeds(api.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}))
 }
 
-var advisedRelease = regexp.MustCompile("`swarmnet service release (--stop )?(?:--node (\\S+) )?(\\S+)\\.(\\d)`")
-
-// followAdvice runs the command that the message of a waiting slot advises. It reports whether a slot waits.
-func (s *schedule) followAdvice() bool {
-	before := orchestrator.Waiting(s.group.truth())
-	s.run(time.Second) // the message of a moment may be outdated at once
-	truth := s.group.truth()
-	isNew := func(m string) bool { return !slices.Contains(before, m) }
-	lasting := slices.DeleteFunc(orchestrator.Waiting(truth), isNew)
-	if len(lasting) == 0 || s.group.leader == nil || s.group.planning {
-		return false
-	}
-	message := lasting[s.rnd.IntN(len(lasting))]
-	words := advisedRelease.FindStringSubmatch(message)
-	v, exists := truth.ServiceByName(words[3])
-	if !exists {
-		return true
-	}
-	var to swarmnet.Node
-	if words[2] != "" {
-		to, _ = truth.FindNode(words[2])
-	}
-	s.note("follow the advice: %s", message)
-	c := state.ReleaseSlot{Service: v.ID, Slot: uint32(words[4][0] - '0'), Node: to.ID, Stop: words[1] != ""}
-	if r := s.group.commit([]state.Command{c})[0]; r.Err != nil {
-		s.fail("%s is refused: %s", words[0], r.Err.Message)
-	}
-	s.group.catchUp()
-	delete(s.data.homes, words[3]+"."+words[4])
-	if s.model != nil {
-		s.model.release(v, c.Slot, s.byID[to.ID])
-	}
-	return true
-}
-
-// connected reports whether the managers answer a node. Otherwise it prunes nothing, and warns of every volume.
-func (s *schedule) connected(n *node) bool {
-	d, leader := n.daemon, s.group.leader
-	return d != nil && d.welcomed && leader != nil && s.talks(n, d.stream.manager) && s.talks(d.stream.manager, leader)
-}
-
-func (s *schedule) prune(n *node) {
-	if !s.connected(n) {
-		return
-	}
-	needed := dispatcher.NeedsOf(s.group.truth(), n.id, nil).GetServices()
-	for _, t := range n.daemon.set.Tasks {
-		needed[t.Spec.Mounts[0].Source] = t.Name()
-	}
-	for _, l := range n.loads {
-		if l.there() {
-			needed[l.task.Spec.Mounts[0].Source] = l.task.Name()
+// restoreAndRejoin restores a backup, and lets the hosts that it does not know join again.
+func (s *schedule) restoreAndRejoin(backup *state.State) {
+	s.restore(backup)
+	for _, n := range s.nodes {
+		if _, known := backup.Node(n.id); !known {
+			s.rejoin(n)
 		}
 	}
-	for _, name := range sorted(n.volumes.dirs) {
-		if needed[name] == "" {
-			s.note("prune %s on %s", name, n.name)
-			s.model.pruned(n, name)
-			delete(n.volumes.dirs, name)
-			n.volumes.changes++
-		}
-	}
-	n.daemon.stepVolumes()
-	s.run(time.Second / 2)
-}
-
-// runSandbox writes to a volume by hand, unless that gets a warning.
-func (s *schedule) runSandbox(n *node) {
-	mount := s.someVolume()
-	if !s.connected(n) || s.model.abandoned[mount.Source] ||
-		dispatcher.NeedsOf(s.group.truth(), n.id, []string{mount.Source}).GetWarnings() != nil {
-		return
-	}
-	s.note("run on %s with %s", n.name, mount.Source)
-	if !s.model.hasLatest(n, mount.Source) {
-		s.fail("a sandbox on %s gets no warning, although the latest data of %s is elsewhere", n.name, mount.Source)
-	}
-	t := swarmnet.Task{ID: "sandbox", ServiceName: "sandbox", Spec: swarmnet.TaskSpec{Mounts: []swarmnet.Mount{mount}}}
-	t.Status.State = swarmnet.TaskRunning
-	tasks := map[swarmnet.TaskID]swarmnet.Task{t.ID: t}
-	maps.Copy(tasks, n.daemon.set.Tasks)
-	n.daemon.followVolumes(tasks)
-	n.touch(t)
-	n.daemon.followVolumes(n.daemon.set.Tasks)
-	if len(s.model.latest[mount.Source]) == 0 {
-		s.model.moves(mount.Source, n)
-	}
-	s.run(time.Second / 2)
 }
 
 // rejoin lets a worker leave the cluster, and join it as a new node.

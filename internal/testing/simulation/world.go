@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/inventory"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -74,7 +73,7 @@ func newWorld(seed uint64, nodes int, f *figures) *World {
 		w.links[i] = make([]link, nodes)
 		name := fmt.Sprintf("n%d", i+1)
 		n := &node{w: w, id: swarmnet.NodeID(swarmnet.DeriveID("node", name)), name: name, at: i, loads: map[swarmnet.TaskID]*workload{}}
-		n.volumes.dirs = map[string]inventory.Contents{}
+		n.volumes.dirs = map[string]directory{}
 		if seed%3 == 2 {
 			n.fast = time.Duration(rand.New(rand.NewPCG(seed, uint64(2+i))).Int64N(int64(time.Hour)))
 		}

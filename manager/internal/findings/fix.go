@@ -73,6 +73,9 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 		return "upgrade a node"
 	case swarmnet.CauseClone:
 		return "if the node is not a clone, " + command("swarmnet", "node", "confirm", "NODE")
+	case swarmnet.CauseVolumeLost:
+		return cmp.Or(why.Advice, "mount the volume's disk; or "+
+			command("swarmnet", "volume", "forget", cmp.Or(why.Subject, "VOLUME"))+" lets the task start empty")
 	case swarmnet.CauseNetworkFull, swarmnet.CauseAwaitsNode, swarmnet.CauseAwaitsUser, swarmnet.CauseVolumeMoves:
 		return why.Advice
 	}

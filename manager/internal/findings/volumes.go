@@ -10,10 +10,14 @@ import (
 // mostVolumes limits the findings about diverging copies.
 const mostVolumes = 20
 
-// volumes reports suspected clones, and volumes that have data on several nodes.
+// volumes reports suspected clones, and volumes whose data is missing or on several nodes.
 func (in Input) volumes() (out []Finding) {
 	f, last := homes.In(in.View), ""
 	for c := range in.View.Shared().Volumes() {
+		if gone := c.Lost() || (in.View.Gone(c) && !c.Missing); gone && len(out) < mostVolumes {
+			found := fmt.Sprintf("the data of volume %s on node %s is missing", c.Name, f.Name(c.Node))
+			out = append(out, in.cluster().note("volumes", found, f.LossAdvice(c.Name, c.Node)))
+		}
 		if c.Name == last || len(out) == mostVolumes {
 			continue
 		}

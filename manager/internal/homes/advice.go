@@ -46,187 +46,184 @@ func (f Finder) describe(all copies) string {
 	return strings.Join(parts, "; ")
 }
 
-func (f Finder) diverged(all copies) string {
-	if len(all) == 1 {
-		return fmt.Sprintf("volume %s has only an outdated copy, on %s", all[0].Name, f.describe(all))
+// slotNames lists the first slots. It names a job once.
+func slotNames(all []seeker) string {
+	const most = 8
+	var names []string
+	for _, k := range all {
+		if k.job {
+			names = append(names, k.ServiceName)
+		} else {
+			names = append(names, k.SlotName())
+		}
 	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	if len(names) > most {
+		names = append(names[:most], fmt.Sprintf("%d more", len(names)-most))
+	}
+	return strings.Join(names, ", ")
+}
+
+func (f Finder) diverged(all copies) string {
 	return fmt.Sprintf("volume %s differs between %s", all[0].Name, f.describe(all))
 }
 
-// release returns the command that releases a task's slot as it is now. node may be empty.
-func (f Finder) release(t *swarmnet.Task, node swarmnet.NodeID) string {
-	flags := ""
-	for o := range f.s.Shared().TasksBeside(t) {
-		if n, _ := f.s.Node(o.Node); o.Wanted() && n.Status.State == swarmnet.NodeReady {
-			flags = "--stop "
-		}
+// unclear says why a source has rivals.
+func (f Finder) unclear(s source) string {
+	if s.head == nil || !s.head.Outdated {
+		return f.diverged(s.rivals)
 	}
-	if node != "" {
-		flags += "--node " + f.Name(node) + " "
-	}
-	return "`swarmnet service release " + flags + t.SlotName() + "`"
+	return fmt.Sprintf("volume %s has only an outdated copy, on %s; the current one was deleted, "+
+		"or its host must join again", s.Name, f.describe(s.rivals))
 }
 
 // Waiting returns the reason why a task cannot start at its home. unfit says what is wrong with h.Node.
 func (f Finder) Waiting(t *swarmnet.Task, h Home, unfit error) error {
-	k, name, why := f.seeker(t), f.Name(h.Node), fmt.Sprint(unfit)
+	name := f.Name(h.Node)
+	why := fmt.Sprint(unfit)
 	if f.s.Level() < swarmnet.VolumeLevel {
 		return t.WaitError(name, why)
 	}
-	c, what, node := swarmnet.CauseAwaitsNode.Of(t.SlotName()), "its data on node "+name, k.alternative(h.Node)
-	switch {
+	k := f.seeker(t)
+	c := swarmnet.CauseAwaitsUser.Of(t.SlotName())
+	switch cause := swarmnet.CauseOf(unfit); {
 	case h.Undecided != "":
-		c.Code, what, why = swarmnet.CauseAwaitsUser, "a decision", h.Undecided
-		for _, id := range slices.Backward(h.Choices) {
-			if k.allowed(&swarmnet.VolumeCopy{Node: id}) {
-				node = id
-			}
-		}
-	case swarmnet.CauseOf(unfit).Code == swarmnet.CauseConstraints:
-		c.Code, what = swarmnet.CauseAwaitsUser, "a decision"
+		why = h.Undecided
+		c.Advice = k.advice(h)
+	case cause.Code == swarmnet.CauseConstraints:
 		why = "its data is on node " + name + ", which does not meet the constraints"
-	}
-	c.Advice = f.release(t, "") + " lets it start empty elsewhere"
-	switch {
+		c.Advice = k.advice(h)
+	case cause.Code == swarmnet.CauseVolumeLost:
+		why += " on node " + name
+		c.Advice = f.LossAdvice(cause.Subject, h.Node)
 	case errors.Is(unfit, state.ErrSuspectedClone):
-		n, _ := f.s.Node(h.Node)
-		why += " of " + n.Original.String()
+		why += " of " + f.s.Shared().Node(h.Node).Original.String()
+		c.Code = swarmnet.CauseAwaitsNode
 		c.Advice = "`swarmnet node confirm " + name + "` lets it start on the volumes of this machine"
-	case node != "":
-		c.Advice = f.release(t, node) + " lets it start on the volumes of " + f.Name(node)
+	default:
+		c.Code = swarmnet.CauseAwaitsNode
+		c.Advice = k.advice(h)
 	}
-	follows := slices.IndexFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Follows })
-	if n, ok := f.s.Node(h.Node); ok && follows >= 0 && n.Status.State == swarmnet.NodeReady && n.Original == nil {
-		c.Advice = "`swarmnet volume move " + k.uses[follows].Name + " NODE` takes the data along; " + c.Advice
+	what := "a decision"
+	if c.Code == swarmnet.CauseAwaitsNode {
+		what = "its data on node " + name
 	}
 	return c.Errorf("%s waits for %s (%s): %s", t.SlotName(), what, why, c.Advice)
 }
 
-const (
-	// mostWarnings limits the warnings about one service.
-	mostWarnings = 10
-	// checkedSlots is the number of its first slots, and of its last ones, that Warnings looks at.
-	checkedSlots = 100
-)
-
-// Warnings says where a service's tasks get other data than its user may expect.
-func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
-	if f.s.Level() < swarmnet.VolumeLevel || s.Spec.Task.LocalVolumes() == nil {
-		return nil
+// LossAdvice says what to do about a copy that is gone.
+func (f Finder) LossAdvice(name string, node swarmnet.NodeID) string {
+	cure := "mount its disk, or import a backup"
+	switch c, _ := f.s.Volume(name, node); {
+	case f.s.Shared().Node(node) == nil:
+		cure = "join that host again"
+	case c.Restored:
+		cure = "if it was moved after the cluster's backup, join its new host again"
 	}
-	numbers := []uint32{0}
-	if s.Spec.Mode.HasSlots() {
-		numbers = f.slotsOf(s)
-	}
-	if len(numbers) > 2*checkedSlots {
-		numbers = slices.Delete(numbers, checkedSlots, len(numbers)-checkedSlots)
-	}
-	for _, number := range numbers {
-		t := s.NextTask(number)
-		k, h := f.seeker(&t), f.Of(&t)
-		for _, u := range k.uses {
-			for _, line := range []string{k.sharing(u), k.otherCopies(u, h)} {
-				if line != "" && !slices.Contains(out, line) {
-					out = append(out, line)
-				}
-			}
-		}
-		if len(out) >= mostWarnings {
-			return out[:mostWarnings]
-		}
-	}
-	return out
+	return fmt.Sprintf("%s; or `swarmnet volume forget %s %s` lets it start empty", cure, name, f.Name(node))
 }
 
-// sharing warns if two services mount a volume, and one of them has it on each of its nodes.
-func (k seeker) sharing(u swarmnet.VolumeUse) string {
-	const text = "services %s and %s share volume %s only where they run on the same node, " +
-		"because %[1]s has a separate one on each of its nodes"
-	for o := range k.s.Shared().ServicesByVolume(u.Name) {
-		switch {
-		case o.ID == k.Service:
-		case !u.Follows:
-			return fmt.Sprintf(text, k.ServiceName, o.Spec.Name, u.Name)
-		case o.Spec.SpreadsVolumes():
-			return fmt.Sprintf(text, o.Spec.Name, k.ServiceName, u.Name)
-		}
+// advice names the commands that end a wait, with one that keeps the data first. If there is such a command, it does not
+// name one that takes the data from other writers.
+func (k seeker) advice(h Home) string {
+	node := k.alternative(h.Node)
+	if i := slices.IndexFunc(h.Choices, k.allows); h.Undecided != "" && i >= 0 {
+		node = h.Choices[i]
+	}
+	switch move := k.moveAdvice(h); {
+	case move == "":
+		return k.constraintAdvice(h) + k.releaseAdvice(node)
+	case slices.ContainsFunc(k.companions(), seeker.isWriter):
+		return move
+	default:
+		return move + "; " + k.releaseAdvice(node)
+	}
+}
+
+// constraintAdvice returns the beginning of an advice, if constraints are in the way of a move or of a release.
+func (k seeker) constraintAdvice(h Home) string {
+	nodes := k.suiting(k.allNodes(), k.Spec)
+	if len(k.Spec.Placement.Constraints) > 0 && slices.Equal(nodes, []swarmnet.NodeID{h.Node}) {
+		return "once its constraints allow another node, "
+	}
+	companions := k.companions()
+	for _, m := range companions {
+		nodes = k.suiting(nodes, m.Spec)
+	}
+	if companions != nil && nodes == nil {
+		return "to keep the data, let one node meet its constraints and those of " + slotNames(companions) + "; or "
 	}
 	return ""
 }
 
-// otherCopies warns if a volume has data on a node where the task does not start.
-func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
-	data := where(k.s.Shared().Copies(u.Name), withData)
-	others := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != h.Node })
-	switch {
-	case h.Undecided != "" && !k.slot.Released:
-		return k.Waiting(k.Task, h, nil).Error()
-	case data == nil || k.slot.Released:
-		return ""
-	case !u.Follows:
-		if k.slot.Used && len(others) < len(data) || k.Slot == 0 && len(data) >= k.s.NodeCount() {
+// moveAdvice returns the first of the moves that bring all volumes of the task to a node that suits it, or "".
+func (k seeker) moveAdvice(h Home) string {
+	var data copies
+	for _, s := range k.sources() {
+		if s.rivals != nil || (s.data != nil && !k.isReady(s.data.Node)) {
 			return ""
 		}
-		return fmt.Sprintf("service %s has a separate volume %s on each node, and a new one starts empty; "+
-			"there is data on %s", k.ServiceName, u.Name, k.describe(data))
-	case h.Node == "":
-		return ""
-	case !k.allowed(&swarmnet.VolumeCopy{Node: h.Node}):
-		then := "waits until it is released"
-		if !k.Spec.Pinned() {
-			then = "starts without that data"
+		if s.data != nil {
+			data = append(data, s.data)
 		}
-		return fmt.Sprintf("volume %s is on %s, where %s cannot run: it %s",
-			u.Name, k.Finder.Name(h.Node), k.SlotName(), then)
-	case others != nil:
-		return fmt.Sprintf("%s uses volume %s on %s, and not the other data of that name on %s",
-			k.SlotName(), u.Name, k.Finder.Name(h.Node), k.describe(others))
+	}
+	for _, id := range append(nodesOf(data), k.allNodes()...) {
+		away := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != id })
+		if away == nil || id == h.Node {
+			continue
+		}
+		to := *k.s.Shared().Node(id)
+		stuck := func(c *swarmnet.VolumeCopy) bool {
+			g, err := k.movingGroup(c.Name, to)
+			return err != nil || g.volumes[0] != c || k.checkGroup(g, to, false) != nil
+		}
+		takesTasks := to.Spec.Availability == swarmnet.AvailabilityActive && to.Description.Containerd != ""
+		if takesTasks && k.checkMover(to, false) == nil && !slices.ContainsFunc(away, stuck) {
+			return "`swarmnet volume move " + away[0].Name + " " + k.Finder.Name(id) + "` takes the data along"
+		}
 	}
 	return ""
 }
 
-// Elsewhere returns a warning if a node does not have the latest data of a volume, or "".
-func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
-	v := f.s.Shared()
-	own, _ := f.s.Volume(name, node)
-	found := latest(v, name)
-	if found == nil && !own.MayHaveData() {
-		found = v.Copies(name)
+// releaseAdvice returns the command that releases the slot, and its effect. node may be empty.
+func (k seeker) releaseAdvice(node swarmnet.NodeID) string {
+	effect := " lets it start empty elsewhere"
+	if node != "" {
+		effect = " lets it start on the volumes of " + k.Finder.Name(node)
+		for _, s := range k.sources() {
+			if there, _ := k.s.Volume(s.Name, node); !there.MayHaveData() {
+				effect += ", with " + s.Name + " empty"
+			}
+		}
 	}
-	others := where(found, func(c *swarmnet.VolumeCopy) bool {
-		return c.Node != node && (c.MayHaveData() || v.HasSlot(c) && spreader(v, name, false) == nil)
-	})
-	switch {
-	case others == nil && f.unheard() != "" && f.unheard() != node:
-		return fmt.Sprintf("node %s has not reported its volumes yet: it may have newer data of volume %s",
-			f.Name(f.unheard()), name)
-	case others == nil:
+	if carried := k.carriedTo(node); carried != nil {
+		effect += ", together with " + slotNames(carried)
+	}
+	return k.releaseCommand(node) + effect
+}
+
+func (k seeker) releaseCommand(node swarmnet.NodeID) string {
+	flags := ""
+	mayRun := func(m seeker) bool { return m.isWriter() && k.isReady(m.slot.Node) }
+	if k.runs() || slices.ContainsFunc(k.carriedTo(node), mayRun) {
+		flags = "--stop "
+	}
+	if node != "" {
+		flags += "--node " + k.Finder.Name(node) + " "
+	}
+	return "`swarmnet service release " + flags + k.SlotName() + "`"
+}
+
+// alternative returns a node with data of the task, if its home was removed or is excluded by its constraints.
+func (k seeker) alternative(home swarmnet.NodeID) swarmnet.NodeID {
+	if home == "" || k.allows(home) {
 		return ""
-	case !own.MayHaveData():
-		return fmt.Sprintf("volume %s is empty on %s: its data is on %s", name, f.Name(node), f.describe(others))
 	}
-	return fmt.Sprintf("volume %s on %s may be outdated: there is other data on %s",
-		name, f.Name(node), f.describe(others))
-}
-
-// Misplaced says why a running task does not have the latest data, and how to move it there. found is empty if it has.
-func (f Finder) Misplaced(t *swarmnet.Task) (found, cure string) {
-	for _, u := range f.seeker(t).uses {
-		own, _ := f.s.Volume(u.Name, t.Node)
-		if !u.Follows || !own.Outdated && own.MayHaveData() {
-			continue
+	for _, u := range k.uses {
+		if found := where(where(k.s.Shared().Copies(u.Name), withData), k.allowsCopy); found != nil && u.Follows {
+			return byAge(found)[0].Node
 		}
-		if last := latest(f.s.Shared(), u.Name); settled(last) && last[0].Node != t.Node && last[0].MayHaveData() {
-			return f.Elsewhere(u.Name, t.Node), f.release(t, last[0].Node) + " moves it there"
-		}
-	}
-	return "", ""
-}
-
-// Divergence describes the copies of a volume if several have data, although no service keeps one on each node.
-func (f Finder) Divergence(name string) string {
-	if data := where(f.s.Shared().Copies(name), withData); len(data) > 1 && spreader(f.s.Shared(), name, false) == nil {
-		return f.diverged(data)
 	}
 	return ""
 }

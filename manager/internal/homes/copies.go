@@ -1,5 +1,3 @@
-// Package homes finds the node with a task's data. The scheduler, the protection of volumes, warnings and doctor all
-// use its answers, so they agree. It is pure.
 package homes
 
 import (
@@ -20,47 +18,95 @@ func where(all copies, is func(*swarmnet.VolumeCopy) bool) (out copies) {
 	return out
 }
 
-func withData(c *swarmnet.VolumeCopy) bool    { return c.MayHaveData() }
-func notOutdated(c *swarmnet.VolumeCopy) bool { return !c.Outdated }
+// preferring applies each condition in turn, unless it would leave no copy.
+func preferring(all copies, conditions ...func(*swarmnet.VolumeCopy) bool) copies {
+	for _, good := range conditions {
+		if better := where(all, good); better != nil {
+			all = better
+		}
+	}
+	return all
+}
 
-// settled reports whether a result of latest leaves no choice to a person.
-func settled(latest copies) bool { return len(latest) == 1 && !latest[0].Outdated }
+func withData(c *swarmnet.VolumeCopy) bool  { return c.MayHaveData() }
+func isCurrent(c *swarmnet.VolumeCopy) bool { return c.Current() }
+func isMain(c *swarmnet.VolumeCopy) bool    { return c.Branch == "" }
+
+func nodesOf(all copies) (ids []swarmnet.NodeID) {
+	for _, c := range all {
+		ids = append(ids, c.Node)
+	}
+	return ids
+}
+
+// byAge returns copies with the last written one first.
+func byAge(all copies) copies {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b *swarmnet.VolumeCopy) int {
+		return b.Written.Compare(a.Written)
+	})
+}
+
+// heads returns the current copies of a volume. A branch whose current copy is gone is represented by an outdated one.
+func (f Finder) heads(name string) copies {
+	all := f.s.Shared().Copies(name)
+	found := where(all, isCurrent)
+	for _, c := range all {
+		sameBranch := func(o *swarmnet.VolumeCopy) bool { return o.Branch == c.Branch }
+		if c.Outdated && !slices.ContainsFunc(found, sameBranch) {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// lastWritten returns the copies with data and without a record, except for those that another was clearly written
+// after. It is the only use of file times.
+func lastWritten(all copies) copies {
+	data := where(all, func(c *swarmnet.VolumeCopy) bool { return !c.Recorded() && c.MayHaveData() })
+	return where(data, func(c *swarmnet.VolumeCopy) bool {
+		return !slices.ContainsFunc(data, func(o *swarmnet.VolumeCopy) bool {
+			return o != c && o.Supersedes(c.VolumeReport) && !c.Supersedes(o.VolumeReport)
+		})
+	})
+}
+
+// latest returns the copies that services use, or would have to choose from.
+func (f Finder) latest(name string) copies {
+	if recorded := where(f.heads(name), f.holds); recorded != nil {
+		return where(recorded, isCurrent)
+	}
+	all := f.s.Shared().Copies(name)
+	if f.writtenOnEachNode(name) {
+		return nil
+	}
+	if written := lastWritten(all); written != nil {
+		return written
+	}
+	return where(where(all, isCurrent), f.s.Shared().HasSlot)
+}
 
 // spreader returns a service that keeps a volume of this name on each of its nodes, or nil.
-func spreader(v state.Shared, name string, writing bool) *swarmnet.Service {
-	writes := swarmnet.VolumeUse{Name: name, Writes: true}
-	for s := range v.ServicesByVolume(name) {
-		if s.Spec.SpreadsVolumes() && (!writing || slices.Contains(s.Spec.Task.LocalVolumes(), writes)) {
+func (f Finder) spreader(name string) *swarmnet.Service {
+	for s := range f.s.Shared().ServicesByVolume(name) {
+		if s.Spec.SpreadsVolumes() {
 			return s
 		}
 	}
 	return nil
 }
 
-// latest returns the copies that may have the latest data of a volume. It returns none if any node is as good as
-// another.
-func latest(v state.Shared, name string) copies {
-	all := v.Copies(name)
-	chosen := where(all, func(c *swarmnet.VolumeCopy) bool { return c.Generation != 0 && !c.Outdated })
-	held, data := where(chosen, v.HasWriter), where(all, withData)
-	current := where(data, notOutdated)
-	exists := func(c *swarmnet.VolumeCopy) bool { return !c.Missing }
-	switch {
-	case held != nil && (current == nil || slices.ContainsFunc(held, exists)):
-		return held
-	case data == nil && spreader(v, name, false) == nil:
-		return where(where(all, v.HasSlot), notOutdated) // services that share a new volume land together
-	case len(data) > 1 && spreader(v, name, true) != nil:
-		return where(chosen, withData) // the times of a volume that is written on each node say nothing
+// writtenOnEachNode reports whether a service writes to several copies, whose file times then say nothing.
+func (f Finder) writtenOnEachNode(name string) bool {
+	for s := range f.s.Shared().ServicesByVolume(name) {
+		if s.Spec.SpreadsVolumes() && mayWrite(s, name) {
+			return len(where(f.s.Shared().Copies(name), withData)) > 1
+		}
 	}
-	return where(data, func(c *swarmnet.VolumeCopy) bool {
-		return !slices.ContainsFunc(current, func(o *swarmnet.VolumeCopy) bool {
-			if c.Outdated {
-				return o.Writing || !o.Written.Before(c.Written)
-			}
-			return o != c && o.Supersedes(c.VolumeReport) && !c.Supersedes(o.VolumeReport)
-		})
-	})
+	return false
+}
+
+func mayWrite(s *swarmnet.Service, name string) bool {
+	return slices.Contains(s.Spec.Task.WritableVolumes(), name)
 }
 
 // Condition is the relation of a copy to the others.
@@ -71,27 +117,43 @@ const (
 	Empty    Condition = "empty"
 	Current  Condition = "current"
 	Outdated Condition = "outdated"
-	Diverged Condition = "diverged" // it is unclear which copy is current
+	Diverged Condition = "diverged" // the volume has no record, and the file times leave a doubt
 	PerNode  Condition = "per-node" // a service keeps one on each of its nodes
+	Missing  Condition = "missing"  // its data has vanished
 )
 
 // Conditions returns the condition of a volume on each node that has it.
 func Conditions(s *state.State, name string) map[swarmnet.NodeID]Condition {
-	v := s.Shared()
-	out, last, spread := map[swarmnet.NodeID]Condition{}, latest(v, name), spreader(v, name, false) != nil
-	for _, c := range v.Copies(name) {
-		switch is := slices.Contains(last, c); {
+	f := In(s)
+	latest := f.latest(name)
+	spread := f.spreader(name) != nil
+	out := map[swarmnet.NodeID]Condition{}
+	for _, c := range s.Shared().Copies(name) {
+		isLatest := slices.Contains(latest, c)
+		switch {
+		case c.Lost():
+			out[c.Node] = Missing
 		case !c.MayHaveData() && !c.Writing:
 			out[c.Node] = Empty
-		case spread && (c.Generation == 0 || !is):
+		case spread && !f.hasSingleWriter(c):
 			out[c.Node] = PerNode
-		case is && len(last) > 1:
+		case isLatest && !c.Current() && len(latest) > 1:
 			out[c.Node] = Diverged
-		case (is || last == nil) && !c.Outdated:
+		case isLatest, latest == nil && s.LastDecision(name) == 0 && !c.Outdated:
 			out[c.Node] = Current
 		default:
 			out[c.Node] = Outdated
 		}
 	}
 	return out
+}
+
+// hasSingleWriter reports whether a service that does not spread its volumes writes to a current copy.
+func (f Finder) hasSingleWriter(c *swarmnet.VolumeCopy) bool {
+	for sl := range f.s.Shared().SlotsOn(c) {
+		if slices.Contains(sl.Writes, c.Name) && !f.s.Shared().Service(sl.Service).Spec.SpreadsVolumes() {
+			return c.Current()
+		}
+	}
+	return false
 }

@@ -2,7 +2,6 @@ package homes
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/swarmnet/swarmnet"
@@ -19,6 +18,8 @@ type Home struct {
 	Choices []swarmnet.NodeID
 	// Unheard is a node that has not reported its volumes yet. The other fields may change when it does.
 	Unheard swarmnet.NodeID
+	// Released is set if a user has allowed the task to start without its data.
+	Released bool
 }
 
 // Finder finds homes in a state whose nodes do not change meanwhile.
@@ -39,119 +40,88 @@ func In(s *state.State) Finder {
 	})}
 }
 
-// seeker is a task that looks for its data.
-type seeker struct {
-	Finder
-	*swarmnet.Task
-	slot swarmnet.Slot
-	uses []swarmnet.VolumeUse
-	job  bool
-}
-
-func (f Finder) seeker(t *swarmnet.Task) seeker {
-	k := seeker{Finder: f, Task: t}
-	k.slot, _ = f.s.Slot(t.Service, t.Slot)
-	if v := f.s.Shared().Service(t.Service); v != nil && f.s.Level() >= swarmnet.VolumeLevel {
-		k.uses, k.job = v.Spec.VolumesOn(*t, swarmnet.Node{}), v.Spec.Mode.IsJob()
-	}
-	return k
-}
-
 // Of returns the home of a task with a slot and data.
-func (f Finder) Of(t *swarmnet.Task) (h Home) {
+func (f Finder) Of(t *swarmnet.Task) Home {
 	k := f.seeker(t)
-	if k.slot.Released && k.slot.Node != "" {
+	if k.slot.Released && k.slot.Node != "" && !f.s.Decides() {
 		return Home{Node: k.slot.Node}
 	}
-	first := ""
-	if k.slot.Used && !k.job && t.Spec.Pinned() && k.hasOtherData() {
-		h.Node, first = k.slot.Node, "its other data"
+	sources := k.sources()
+	h := k.atData(sources)
+	if h.Node == "" && h.Undecided == "" {
+		h = k.withoutData(sources)
 	}
-	for _, u := range k.uses {
-		if !u.Follows {
-			continue
-		}
-		if !slices.Contains(k.slot.Writes, u.Name) || k.restored() {
+	h.Released = k.slot.Released
+	if h.Released {
+		h.Choices = currentNodes(sources)
+	}
+	for _, s := range sources {
+		if k.ownCopy(s.Name) == nil || k.restored() {
 			h.Unheard = f.unheard()
 		}
-		switch found := k.copiesFor(u); {
-		case found == nil:
-		case !settled(found):
-			h.Undecided, h.Choices = f.diverged(found), append(h.Choices, nodesOf(byAge(found))...)
+	}
+	return h
+}
+
+// atData returns the node that has all data of the task, or the reason why there is no such node.
+func (k seeker) atData(sources []source) (h Home) {
+	first := ""
+	if k.slot.Used && !k.slot.Released && !k.job && k.Spec.Pinned() && k.hasOtherData() {
+		h.Node = k.slot.Node
+		first = "its other data"
+	}
+	for _, s := range sources {
+		switch {
+		case s.optional:
+		case s.rivals != nil:
+			h.Undecided = k.unclear(s)
+			h.Choices = append(h.Choices, nodesOf(byAge(s.rivals))...)
+		case s.data == nil:
 		case h.Node == "":
-			h.Node, first = found[0].Node, "volume "+u.Name
-		case h.Node != found[0].Node:
-			h.Choices = append(h.Choices, h.Node, found[0].Node)
+			h.Node = s.data.Node
+			first = "volume " + s.Name
+		case h.Node != s.data.Node:
+			h.Choices = append(h.Choices, h.Node, s.data.Node)
 			h.Undecided = fmt.Sprintf("%s is on %s, but volume %s on %s",
-				first, f.Name(h.Node), u.Name, f.Name(found[0].Node))
+				first, k.Finder.Name(h.Node), s.Name, k.Finder.Name(s.data.Node))
 		}
 	}
-	switch {
-	case h.Undecided != "":
-		if h.Node != "" {
-			h.Choices = append(h.Choices, h.Node)
-		}
+	if h.Undecided != "" && h.Node != "" {
+		h.Choices = append(h.Choices, h.Node)
 		h.Node = ""
-	case h.Node == "" && k.slot.Node != "":
-		h.Node = k.slot.Node
-	case h.Node == "":
+	}
+	return h
+}
+
+// withoutData returns the home of a task that no recorded data ties to a node.
+func (k seeker) withoutData(sources []source) Home {
+	for _, s := range sources {
+		if s.data != nil && !k.placed() {
+			return Home{Choices: []swarmnet.NodeID{s.data.Node}}
+		}
+	}
+	h := k.besidePartners()
+	switch {
+	case h.Node != "" || k.slot.Released:
+	case k.placed():
+		h = Home{Node: k.slot.Node}
+	case k.slot.Node != "":
+		h.Choices = []swarmnet.NodeID{k.slot.Node}
+	case h.Choices == nil:
 		h.Choices = k.existing()
 	}
 	return h
 }
 
-// hasOtherData reports whether the task writes to something on its node that it does not follow.
-func (k seeker) hasOtherData() bool {
-	return slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Writes && !u.Follows }) ||
-		slices.ContainsFunc(k.Spec.Mounts, func(m swarmnet.Mount) bool {
-			return m.Type == swarmnet.MountBind && !m.ReadOnly
-		})
-}
-
-// restored reports whether the slot comes from a backup, and so may have moved since.
-func (k seeker) restored() bool {
-	c, _ := k.s.Cluster()
-	return c.Recovery != nil && k.slot.Meta.Created < c.Recovery.Revision
-}
-
-// allowed reports whether the task's constraints allow the node of a copy.
-func (k seeker) allowed(c *swarmnet.VolumeCopy) bool {
-	n, member := k.s.Node(c.Node)
-	return member && k.Spec.Placement.Matcher()(n)
-}
-
-// copiesFor narrows the latest copies of a volume down by what the slot has used, and by its constraints.
-func (k seeker) copiesFor(u swarmnet.VolumeUse) copies {
-	v := k.s.Shared()
-	all := v.Copies(u.Name)
-	here := func(c *swarmnet.VolumeCopy) bool { return c.Node == k.slot.Node }
-	wrote := func(c *swarmnet.VolumeCopy) bool { return c.Writer == k.SlotName() && c.MayHaveData() }
-	if own := where(all, here); own != nil && slices.Contains(k.slot.Writes, u.Name) {
-		if !own[0].Outdated && !(own[0].Missing && k.slot.Used) {
-			return own
+// currentNodes returns the nodes with a current copy of one of the sources.
+func currentNodes(sources []source) (nodes []swarmnet.NodeID) {
+	for _, s := range sources {
+		if s.data != nil && s.data.Current() {
+			nodes = append(nodes, s.data.Node)
 		}
-		// The volume was deleted, or the slot has moved since the backup that it was restored from.
-		if found := latest(v, u.Name); settled(found) && wrote(found[0]) {
-			return found
-		}
-		return where(all, func(c *swarmnet.VolumeCopy) bool { return c.MayHaveData() || here(c) })
+		nodes = append(nodes, nodesOf(where(s.rivals, isCurrent))...)
 	}
-	found := latest(v, u.Name)
-	if found == nil || settled(found) && k.allowed(found[0]) {
-		return found
-	}
-	// Services on different nodes may each have their own volume of one name.
-	usable := where(where(all, notOutdated), k.allowed)
-	candidates := []copies{where(usable, wrote), where(where(found, notOutdated), k.allowed)}
-	if !k.job && k.slot.Used && slices.Contains(k.slot.Reads, u.Name) {
-		candidates = slices.Insert(candidates, 0, where(usable, here))
-	}
-	for _, c := range candidates {
-		if len(c) == 1 {
-			return c
-		}
-	}
-	return found
+	return nodes
 }
 
 // existing returns the nodes that already have a volume of the task. If a slot of the same name has written to some,
@@ -179,32 +149,10 @@ func (k seeker) existing() []swarmnet.NodeID {
 	return nil
 }
 
-func nodesOf(all copies) (ids []swarmnet.NodeID) {
-	for _, c := range all {
-		ids = append(ids, c.Node)
-	}
-	return ids
-}
-
-// byAge returns copies with the last written one first.
-func byAge(all copies) copies {
-	return slices.SortedStableFunc(slices.Values(all), func(a, b *swarmnet.VolumeCopy) int {
-		return b.Written.Compare(a.Written)
-	})
-}
-
 // WithData returns the nodes that have data in a volume of a task.
 func (f Finder) WithData(t *swarmnet.Task) (nodes []swarmnet.NodeID) {
 	for _, u := range f.seeker(t).uses {
 		nodes = append(nodes, nodesOf(where(f.s.Shared().Copies(u.Name), withData))...)
 	}
 	return nodes
-}
-
-// InUse reports whether a slot on a node writes to a volume that a task follows.
-func (f Finder) InUse(t *swarmnet.Task, node swarmnet.NodeID) bool {
-	return slices.ContainsFunc(f.seeker(t).uses, func(u swarmnet.VolumeUse) bool {
-		c, _ := f.s.Volume(u.Name, node)
-		return u.Follows && f.s.Shared().HasWriter(&c)
-	})
 }

@@ -1,6 +1,7 @@
 package homes
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -9,63 +10,67 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// Move returns the command that begins to move a volume to a node, with all other volumes of the slots that use it. If
-// the volume is there already, From equals To. With force, the files of bind mounts may stay behind.
+// Move returns the command that begins to move a volume to a node, with the other volumes of its group. If the volume is
+// there already, From equals To. With force, the files of bind mounts may stay behind.
 func (f Finder) Move(name string, to swarmnet.Node, force bool, now time.Time) (c state.BeginMove, err error) {
-	source, err := f.source(name, to.ID)
+	if source, _ := f.s.Volume(name, to.ID); f.s.Moves(&source) { // nothing may stand in the way of cancelling
+		return state.BeginMove{Volumes: []string{name}, From: to.ID, To: to.ID}, nil
+	}
+	if id := f.unheard(); id != "" {
+		return c, fmt.Errorf("node %s has not reported its volumes yet: try again", f.Name(id))
+	}
+	g, err := f.movingGroup(name, to)
 	if err != nil {
 		return c, err
 	}
-	c = state.BeginMove{Volumes: []string{name}, From: source.Node, To: to.ID, Generation: uint64(now.UnixMilli())}
+	c = state.BeginMove{From: g.volumes[0].Node, To: to.ID, Generation: uint64(now.UnixMilli())}
+	for _, v := range g.volumes {
+		c.Volumes = append(c.Volumes, v.Name)
+		// A source without a record gets the generation before that of the move.
+		c.Generation = max(c.Generation, f.s.LastDecision(v.Name)+2, v.Move+1)
+	}
 	if c.From == c.To {
 		return c, nil
 	}
-	from, member := f.s.Node(c.From)
-	if !member {
-		return c, fmt.Errorf("its node %s was removed: join that host again", f.Name(c.From))
+	if err := f.checkGroup(g, to, force); err != nil {
+		return c, err
 	}
-	for _, n := range []swarmnet.Node{from, to} {
-		switch {
-		case n.Status.State != swarmnet.NodeReady:
-			return c, fmt.Errorf("node %s is %s", n.Name(), n.Status.State)
-		case n.Original != nil:
-			return c, fmt.Errorf("node %s may be a clone: see `swarmnet node confirm --help`", n.Name())
-		}
-	}
-	for i := 0; i < len(c.Volumes); i++ {
-		if err := f.addVolume(&c, c.Volumes[i], to, force); err != nil {
-			return c, err
-		}
-	}
-	return c, nil
+	return c, f.checkTasks(g, c, to)
 }
 
-// source returns the current copy of a volume. It ignores one that a failed move may have left on its destination.
-func (f Finder) source(name string, to swarmnet.NodeID) (*swarmnet.VolumeCopy, error) {
-	v := f.s.Shared()
-	found := latest(v, name)
+// Movers returns the next tasks of the slots that a move takes along, except for those of jobs.
+func (f Finder) Movers(c state.BeginMove) (tasks []swarmnet.Task) {
+	for _, sl := range f.s.SlotsOnVolumes(c.From, c.Volumes) {
+		if k := f.seekerOf(&sl); !k.job && !k.service.Removing {
+			k.Node = c.To
+			tasks = append(tasks, *k.Task)
+		}
+	}
+	return tasks
+}
+
+// movingGroup returns the group of a volume's current copy. Among separate volumes of one name, it takes the one whose
+// services may run on the destination.
+func (f Finder) movingGroup(name string, to swarmnet.Node) (group, error) {
+	all := f.s.Shared().Copies(name)
+	found := f.latest(name)
 	if found == nil {
-		found = v.Copies(name)
+		found = all
 	}
-	if moving := where(v.Copies(name), f.s.Moves); moving != nil {
-		found = moving
-	}
-	if len(found) == 2 {
-		found = where(found, func(c *swarmnet.VolumeCopy) bool {
-			return c.Node != to || c.Writer != "" || c.Writing || c.Generation != 0 && !c.Outdated
-		})
-	}
+	mayGo := func(c *swarmnet.VolumeCopy) bool { return !f.groupOf(c, "").staysBehind(to.ID, false) }
+	found = preferring(found, f.s.Moves, isCurrent, mayGo, f.s.Shared().HasSlot)
 	switch {
-	case f.unheard() != "":
-		return nil, fmt.Errorf("node %s has not reported its volumes yet: try again", f.Name(f.unheard()))
 	case found == nil:
-		return nil, fmt.Errorf("no node has it: see `swarmnet volume ls --cluster`")
-	case spreader(v, name, false) != nil:
-		return nil, spreadError(spreader(v, name, false), name)
-	case !settled(found):
-		return nil, fmt.Errorf("%s: remove the copies that you do not need", f.diverged(found))
+		return group{}, errors.New("no node has it: see `swarmnet volume ls --cluster`")
+	case f.spreader(name) != nil:
+		return group{}, spreadError(f.spreader(name), name)
+	case len(found) > 1:
+		return group{}, fmt.Errorf("%s: remove the copies that you do not need", f.diverged(found))
+	case found[0].Outdated:
+		return group{}, errors.New(f.unclear(source{VolumeUse: swarmnet.VolumeUse{Name: name}, head: found[0],
+			rivals: found}))
 	}
-	return found[0], nil
+	return f.groupOf(found[0], ""), nil
 }
 
 func spreadError(s *swarmnet.Service, name string) error {
@@ -73,58 +78,82 @@ func spreadError(s *swarmnet.Service, name string) error {
 		s.Spec.Name, name)
 }
 
-// addVolume checks that a volume and its slots can move, and adds the other volumes of these slots.
-func (f Finder) addVolume(c *state.BeginMove, name string, to swarmnet.Node, force bool) error {
-	v := f.s.Shared()
-	if s := spreader(v, name, false); s != nil {
-		return spreadError(s, name)
+// checkGroup returns an error if the nodes, volumes or specs of a group forbid a move.
+func (f Finder) checkGroup(g group, to swarmnet.Node, force bool) error {
+	from, member := f.s.Node(g.volumes[0].Node)
+	if !member {
+		return fmt.Errorf("its node %s was removed: join that host again", f.Name(g.volumes[0].Node))
 	}
-	for _, o := range v.Copies(name) {
-		c.Generation = max(c.Generation, o.Generation+1, o.Move+1)
+	for _, n := range []swarmnet.Node{from, to} {
 		switch {
-		case o.Node == c.From && (o.Missing || o.Outdated):
-			return fmt.Errorf("volume %s on %s is missing or outdated", name, f.Name(c.From))
-		case o.Node == c.To && (v.HasWriter(o) || f.s.TasksOnVolumes(c.To, []string{name}) != nil):
-			return fmt.Errorf("a service uses another volume %s on %s", name, to.Name())
+		case n.Status.State != swarmnet.NodeReady:
+			return fmt.Errorf("node %s is %s", n.Name(), n.Status.State)
+		case n.Original != nil:
+			return fmt.Errorf("node %s may be a clone: see `swarmnet node confirm --help`", n.Name())
 		}
 	}
-	for _, t := range f.s.TasksOnVolumes(c.From, []string{name}) {
-		if s := v.Service(t.Service); s != nil && s.Spec.Mode.IsJob() {
-			return fmt.Errorf("job %s is using volume %s: wait until it has ended", s.Spec.Name, name)
+	for _, c := range g.volumes {
+		there, _ := f.s.Volume(c.Name, to.ID)
+		taken := f.holds(&there) || f.usersOf(&there) != nil
+		switch {
+		case f.spreader(c.Name) != nil:
+			return spreadError(f.spreader(c.Name), c.Name)
+		case c.Missing || c.Lost():
+			return fmt.Errorf("volume %s is missing on %s", c.Name, from.Name())
+		case there.Lost():
+			return fmt.Errorf("%s misses the data of its own volume %s: %s", to.Name(), c.Name,
+				f.LossAdvice(c.Name, to.ID))
+		case there.Current() && taken:
+			return fmt.Errorf("%s has a separate volume %s: remove that first", to.Name(), c.Name)
+		case !c.Recorded() && slices.ContainsFunc(f.heads(c.Name), f.holds):
+			return fmt.Errorf("volume %s on %s is not the current copy", c.Name, from.Name())
 		}
 	}
-	for _, sl := range f.s.SlotsOnVolumes(c.From, []string{name}) {
-		if s := v.Service(sl.Service); !s.Removing && !s.Spec.Mode.IsJob() {
-			if err := f.checkMover(s, s.NextTask(sl.Number), to, force); err != nil {
-				return err
-			}
-		}
-		for _, other := range slices.Concat(sl.Writes, sl.Reads) {
-			if !slices.Contains(c.Volumes, other) {
-				c.Volumes = append(c.Volumes, other)
-			}
+	for _, m := range g.members {
+		if err := m.checkMover(to, force); err != nil && !m.job {
+			return err
 		}
 	}
 	return nil
 }
 
-// checkMover returns an error if a task could not start on a node, or would lack data there.
-func (f Finder) checkMover(s *swarmnet.Service, t swarmnet.Task, to swarmnet.Node, force bool) error {
-	if !t.Spec.Placement.Matcher()(to) {
-		return fmt.Errorf("%s does not meet the constraints of service %s: change them first", to.Name(), s.Spec.Name)
+// checkMover returns an error if the task may not run on a node, or would lack data there.
+func (k seeker) checkMover(to swarmnet.Node, force bool) error {
+	if !k.allows(to.ID) {
+		return fmt.Errorf("%s does not meet the constraints of service %s: change them first", to.Name(), k.ServiceName)
 	}
-	t.Ports = s.Ports
-	if why := f.s.CheckFit(t, to); why != nil && swarmnet.CauseOf(why).Code != swarmnet.CauseVolumeMoves {
-		return fmt.Errorf("node %s cannot take %s: %w", to.Name(), t.SlotName(), why)
-	}
-	for _, u := range s.Spec.VolumesOn(t, to) {
+	for _, u := range k.service.Spec.VolumesOn(*k.Task, to) {
 		if !u.Follows {
-			return spreadError(s, u.Name)
+			return spreadError(k.service, u.Name)
 		}
 	}
-	for _, m := range t.Spec.Mounts {
-		if m.Type == swarmnet.MountBind && !m.ReadOnly && !force {
-			return fmt.Errorf("%s also writes to %s on its host: copy that, and add --force", t.SlotName(), m.Source)
+	leavesBinds := k.slot.Used && k.slot.Node != to.ID && !force
+	for _, m := range k.Spec.Mounts {
+		if m.Type == swarmnet.MountBind && !m.ReadOnly && leavesBinds {
+			return fmt.Errorf("%s also writes to %s on its host: copy that, and add --force", k.SlotName(), m.Source)
+		}
+	}
+	return nil
+}
+
+// checkTasks returns an error if the present tasks of the two nodes are in the way of a move.
+func (f Finder) checkTasks(g group, c state.BeginMove, to swarmnet.Node) error {
+	for _, name := range c.Volumes {
+		if f.s.TasksOnVolumes(c.To, []string{name}) != nil {
+			return fmt.Errorf("a service uses another volume %s on %s", name, to.Name())
+		}
+		for _, t := range f.s.TasksOnVolumes(c.From, []string{name}) {
+			if f.seeker(&t).job {
+				return fmt.Errorf("job %s is using volume %s: wait until it has ended", t.ServiceName, name)
+			}
+		}
+	}
+	for _, m := range g.members {
+		t := *m.Task
+		t.Ports = m.service.Ports
+		why := f.s.CheckFit(t, to)
+		if why != nil && !m.job && swarmnet.CauseOf(why).Code != swarmnet.CauseVolumeMoves {
+			return fmt.Errorf("node %s cannot take %s: %w", to.Name(), t.SlotName(), why)
 		}
 	}
 	return nil

@@ -34,10 +34,7 @@ func (f Finder) Needs(only swarmnet.NodeID) map[string][]string {
 	out := map[string][]string{}
 	nodes := []swarmnet.NodeID{only}
 	if only == "" {
-		nodes = nil
-		for n := range f.s.Shared().Nodes() {
-			nodes = append(nodes, n.ID)
-		}
+		nodes = f.allNodes()
 	}
 	for s := range f.s.Shared().Services() {
 		if s.Removing || s.Spec.Task.LocalVolumes() == nil {
@@ -67,11 +64,7 @@ func (f Finder) Needs(only swarmnet.NodeID) map[string][]string {
 				h.Choices = slices.Clip(nodes)
 			}
 			k := f.seeker(&t)
-			for _, u := range k.uses {
-				if u.Follows { // even if the task was released from it
-					h.Choices = append(h.Choices, nodesOf(latest(f.s.Shared(), u.Name))...)
-				}
-			}
+			h.Choices = append(h.Choices, nodesOf(k.dataOf(nil))...) // even if the task was released from them
 			for _, id := range append(h.Choices, h.Node, k.alternative(h.Node)) {
 				if id != "" && (only == "" || id == only) {
 					need(t, id)
@@ -80,18 +73,4 @@ func (f Finder) Needs(only swarmnet.NodeID) map[string][]string {
 		}
 	}
 	return out
-}
-
-// alternative returns a node with data of the task, if its home was removed or is excluded by its constraints. The
-// task's message advises to start there.
-func (k seeker) alternative(home swarmnet.NodeID) swarmnet.NodeID {
-	if home == "" || k.allowed(&swarmnet.VolumeCopy{Node: home}) {
-		return ""
-	}
-	for _, u := range k.uses {
-		if found := where(where(k.s.Shared().Copies(u.Name), withData), k.allowed); found != nil && u.Follows {
-			return byAge(found)[0].Node
-		}
-	}
-	return ""
 }

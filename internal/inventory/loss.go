@@ -1,0 +1,58 @@
+package inventory
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// told returns the entry after the commands of users and the decisions of the managers.
+func (e Entry) told(u Use) Entry {
+	forgotten := e.Loss != 0 && e.Loss == u.Record.Forgotten
+	switch {
+	case u.Deleted:
+		e = Entry{}
+	case u.Replaced || forgotten:
+		e = Entry{Service: e.Service, VolumeReport: swarmnet.VolumeReport{}.WithDecisionsOf(e.VolumeReport)}
+	}
+	if u.Record.LastDecision() >= e.LastDecision() {
+		e.VolumeReport = e.WithDecisionsOf(u.Record.VolumeReport)
+	}
+	if u.Generation > e.LastDecision() {
+		e.Generation = u.Generation
+		e.Branch = ""
+	}
+	return e
+}
+
+// LacksData reports whether data of a service has vanished: its directory is missing, or an empty or older one has taken
+// its place. That is how a disk looks that is not mounted. Files that are deleted in their directory do not count,
+// because programs do that.
+func (e Entry) LacksData(d Disk, name string) bool {
+	ofService := e.Service != "" || e.Generation != 0
+	outdated := e.Left > e.Generation
+	hadData := e.MayHaveData() || e.Loss != 0
+	if !ofService || outdated || !hadData {
+		return false
+	}
+	switch dir := d.Directory(name); {
+	case dir == 0:
+		return true
+	case dir == e.Directory, e.Directory == 0 && e.Loss == 0:
+		return false
+	}
+	c := d.Scan(name)
+	older := !c.Partial && c.Newest.Before(e.Written)
+	return !c.Hidden && (!c.HasData || older)
+}
+
+// lost returns the entry of a volume that lacks its data. It keeps what identifies that data.
+func (e Entry) lost(stamp int64, now time.Time) Entry {
+	e.Loss = cmp.Or(e.Loss, uint64(now.UnixNano()))
+	e.Missing = stamp == 0
+	e.HasData = false
+	e.Writing = false
+	e.Stamp = 0
+	return e
+}

@@ -1,0 +1,81 @@
+package simulation
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+var (
+	advisedCommand = regexp.MustCompile("`swarmnet ([^`]*)`")
+	advisedRelease = regexp.MustCompile(`^service release (--stop )?(?:--node (\S+) )?(\S+)\.(\d)$`)
+	// passingRefusal matches the refusals of a move that end by themselves.
+	passingRefusal = regexp.MustCompile(`try again|wait until|shutting down|a service uses another`)
+)
+
+// advice returns the messages of `service ps` that name a command.
+func (s *schedule) advice() (messages []string) {
+	truth := s.group.truth()
+	for v := range truth.Services() {
+		for _, p := range orchestrator.StatusIn(truth, v).Problems {
+			if !v.Removing && advisedCommand.MatchString(p.Reason) {
+				messages = append(messages, p.Reason)
+			}
+		}
+	}
+	return messages
+}
+
+// followAdvice runs one of the commands that a waiting slot advises. It reports whether there is one.
+func (s *schedule) followAdvice() bool {
+	before := s.advice()
+	s.run(time.Second) // the message of a moment may be outdated at once
+	isNew := func(m string) bool { return !slices.Contains(before, m) }
+	lasting := slices.DeleteFunc(s.advice(), isNew)
+	if len(lasting) == 0 || s.group.leader == nil || s.group.planning {
+		return false
+	}
+	message := lasting[s.rnd.IntN(len(lasting))]
+	commands := advisedCommand.FindAllStringSubmatch(message, -1)
+	command := commands[s.rnd.IntN(len(commands))][1]
+	if s.model == nil { // those schedules expect a slot to stay on its node until it is released
+		command = commands[len(commands)-1][1]
+	}
+	s.note("%s, as advised in: %s", command, message)
+	err := s.runAdvised(command)
+	if err != nil && strings.Contains(message, "cancel it with") { // the cause of the interruption may last
+		err = s.runAdvised(commands[len(commands)-1][1])
+	}
+	if err != nil && !passingRefusal.MatchString(err.Error()) {
+		s.fail("%s is refused: %v", command, err)
+	}
+	return true
+}
+
+func (s *schedule) runAdvised(command string) error {
+	api, ctx := s.api()
+	if words := advisedRelease.FindStringSubmatch(command); words != nil {
+		answer, err := api.ReleaseSlot(ctx, &pb.ReleaseSlotRequest{
+			Stop: words[1] != "", Node: words[2], Service: words[3], Slot: uint32(words[4][0] - '0'),
+		})
+		s.succeeds(answer, nil)
+		delete(s.data.homes, words[3]+"."+words[4])
+		return err
+	}
+	words := strings.Fields(command)
+	named, _ := s.group.truth().FindNode(words[len(words)-1])
+	switch words[1] {
+	case "move":
+		return s.move(words[2], s.byID[named.ID], false)
+	case "forget":
+		_, err := api.ForgetVolume(ctx, &pb.ForgetVolumeRequest{Name: words[2], Node: words[3]})
+		s.forgotten(s.byID[named.ID], words[2])
+		return err
+	}
+	return errors.New("the simulation has no such command")
+}

@@ -1,0 +1,144 @@
+package homes
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const (
+	// mostWarnings limits the warnings about one service.
+	mostWarnings = 10
+	// checkedSlots is the number of its first slots, and of its last ones, that Warnings looks at.
+	checkedSlots = 100
+)
+
+// Warnings says where a service's tasks get other data than its user may expect.
+func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
+	if f.s.Level() < swarmnet.VolumeLevel || s.Spec.Task.LocalVolumes() == nil {
+		return nil
+	}
+	numbers := []uint32{0}
+	if s.Spec.Mode.HasSlots() {
+		numbers = f.slotsOf(s)
+	}
+	if len(numbers) > 2*checkedSlots {
+		numbers = slices.Delete(numbers, checkedSlots, len(numbers)-checkedSlots)
+	}
+	for _, number := range numbers {
+		t := s.NextTask(number)
+		k, h := f.seeker(&t), f.Of(&t)
+		for _, u := range k.uses {
+			for _, line := range []string{k.sharing(u), k.otherCopies(u, h)} {
+				if line != "" && !k.isFormerReplica(u.Name) && !slices.Contains(out, line) {
+					out = append(out, line)
+				}
+			}
+		}
+		if len(out) >= mostWarnings {
+			return out[:mostWarnings]
+		}
+	}
+	return out
+}
+
+// sharing warns if two services mount a volume, but may not get the same copy.
+func (k seeker) sharing(u swarmnet.VolumeUse) string {
+	const text = "services %s and %s share volume %s only where they run on the same node, " +
+		"because %[1]s has a separate one on each of its nodes"
+	for o := range k.s.Shared().ServicesByVolume(u.Name) {
+		switch {
+		case o.ID == k.Service:
+		case !u.Follows:
+			return fmt.Sprintf(text, k.ServiceName, o.Spec.Name, u.Name)
+		case o.Spec.SpreadsVolumes():
+			return fmt.Sprintf(text, o.Spec.Name, k.ServiceName, u.Name)
+		case k.apartFrom(o, u):
+			return fmt.Sprintf("services %s and %s cannot share volume %s, because their constraints exclude each "+
+				"other: each needs its own", k.ServiceName, o.Spec.Name, u.Name)
+		}
+	}
+	return ""
+}
+
+// otherCopies warns if a volume has data on a node where the task does not start.
+func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
+	data := where(k.s.Shared().Copies(u.Name), withData)
+	others := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != h.Node })
+	switch {
+	case h.Undecided != "" && !k.slot.Released:
+		return k.Waiting(k.Task, h, nil).Error()
+	case data == nil || k.slot.Released:
+		return ""
+	case !u.Follows:
+		if k.slot.Used && len(others) < len(data) || k.Slot == 0 && len(data) >= k.s.NodeCount() {
+			return ""
+		}
+		return fmt.Sprintf("service %s has a separate volume %s on each node, and a new one starts empty; "+
+			"there is data on %s", k.ServiceName, u.Name, k.describe(data))
+	case h.Node == "":
+		return ""
+	case !k.allows(h.Node):
+		then := "waits until it is moved or released"
+		if k.FailsOver(k.Task) {
+			then = "starts without that data"
+		}
+		return fmt.Sprintf("volume %s is on %s, where %s cannot run: it %s",
+			u.Name, k.Finder.Name(h.Node), k.SlotName(), then)
+	case others != nil:
+		return fmt.Sprintf("%s uses volume %s on %s, and not the other data of that name on %s",
+			k.SlotName(), u.Name, k.Finder.Name(h.Node), k.describe(others))
+	}
+	return ""
+}
+
+// Elsewhere returns a warning if a node does not have the current data of a volume, or "".
+func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
+	own, _ := f.s.Volume(name, node)
+	found := f.latest(name)
+	if found == nil && !own.MayHaveData() {
+		found = where(f.s.Shared().Copies(name), withData)
+	}
+	others := where(found, func(c *swarmnet.VolumeCopy) bool { return c.Node != node })
+	perNode := own.MayHaveData() && f.writtenOnEachNode(name) && !slices.ContainsFunc(others, f.hasSingleWriter)
+	if perNode {
+		others = nil
+	}
+	switch {
+	case own.Lost():
+		return fmt.Sprintf("the data of volume %s is missing on %s: %s", name, f.Name(node), f.LossAdvice(name, node))
+	case others == nil && !perNode && !own.Current() && slices.ContainsFunc(f.heads(name), f.holds):
+		return fmt.Sprintf("volume %s on %s is outdated, and no node has the current copy", name, f.Name(node))
+	case others == nil && f.unheard() != "" && f.unheard() != node:
+		return fmt.Sprintf("node %s has not reported its volumes yet: it may have newer data of volume %s",
+			f.Name(f.unheard()), name)
+	case others == nil:
+		return ""
+	case !own.MayHaveData():
+		return fmt.Sprintf("volume %s is empty on %s: its data is on %s", name, f.Name(node), f.describe(others))
+	}
+	return fmt.Sprintf("volume %s on %s may be outdated: there is other data on %s",
+		name, f.Name(node), f.describe(others))
+}
+
+// Misplaced says why a running task does not have the current data, and how to move it there. found is empty if it has.
+func (f Finder) Misplaced(t *swarmnet.Task) (found, cure string) {
+	k := f.seeker(t)
+	for _, s := range k.sources() {
+		if !s.optional && s.data != nil && s.data.Node != t.Node && s.data.MayHaveData() {
+			return f.Elsewhere(s.Name, t.Node), k.releaseCommand(s.data.Node) + " moves it there"
+		}
+	}
+	return "", ""
+}
+
+// Divergence describes the copies of a volume if one with data is not current, although no service keeps one on each
+// node.
+func (f Finder) Divergence(name string) string {
+	data := where(f.s.Shared().Copies(name), withData)
+	if len(data) > max(1, len(where(data, isCurrent))) && f.spreader(name) == nil {
+		return f.diverged(data)
+	}
+	return ""
+}

@@ -1,0 +1,78 @@
+package scheduler
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// These functions plan the commands of users that decide about volumes.
+
+// PlanMove returns the command that begins to move a volume to a node. If it is there already, From equals To.
+func PlanMove(v *state.State, name string, to swarmnet.Node, force bool, now time.Time) (state.BeginMove, error) {
+	if v.Level() < swarmnet.VolumeLevel {
+		return state.BeginMove{}, fmt.Errorf("that needs feature level %d: upgrade all managers", swarmnet.VolumeLevel)
+	}
+	return homes.In(v).Move(name, to, force, now)
+}
+
+// PlanRelease completes a release with the decision about its volumes, and returns lines that tell its consequences. The
+// command is nil if nothing is left to do.
+func PlanRelease(v *state.State, c state.ReleaseSlot) (state.Command, []string, error) {
+	return homes.In(v).Release(c)
+}
+
+// PlanFirstUse returns a command to propose together with the creation of a service. It reserves a node for the
+// service's new volumes that also suits companions, which do not exist yet. It is nil if there is nothing to reserve.
+func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.ServiceSpec, now time.Time) state.Command {
+	d := state.NewDraft(v, now)
+	if s.Spec.SpreadsVolumes() || d.Do(state.CreateService{Service: s}).Err != nil {
+		return nil
+	}
+	for i, c := range companions {
+		spec := swarmnet.DefaultServiceSpec()
+		spec.Name = swarmnet.DeriveID("companion", string(s.ID), strconv.Itoa(i))
+		spec.Task.Container = s.Spec.Task.Container
+		spec.Task.Mounts = c.Task.Mounts
+		spec.Task.Placement = c.Task.Placement
+		if !c.SpreadsVolumes() { // an invalid one is refused when the client stores it
+			d.Do(state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(spec.Name), Spec: spec}})
+		}
+	}
+	p := newPlanner(d)
+	t := new(s.NextTask(1))
+	t.Ports = s.Spec.Ports
+	node := p.firstNode(t)
+	if node == noNode {
+		return nil
+	}
+	decision := p.finder.Decide(t, p.nodes[node].ID)
+	if decision.Volumes == nil {
+		return nil
+	}
+	decision.Reserve = s.ID
+	return decision
+}
+
+// firstNode returns the node that the first task of a service should get, or noNode.
+func (p *planner) firstNode(t *swarmnet.Task) int {
+	g := p.group(t)
+	h := p.finder.Of(t)
+	switch {
+	case h.Unheard != "" || h.Undecided != "":
+		return noNode
+	case h.Node != "":
+		return p.best(t, g, p.among([]swarmnet.NodeID{h.Node}))
+	}
+	nodes, _ := p.finder.GroupNodes(t)
+	suits := p.among(nodes)
+	preferred := p.among(h.Choices)
+	if best := p.best(t, g, func(i int) bool { return suits(i) && preferred(i) }); best != noNode {
+		return best
+	}
+	return p.best(t, g, suits)
+}

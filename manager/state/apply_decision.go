@@ -1,0 +1,232 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Package homes chooses the current copy of a volume, and this file records it. Decisions have rising generations. In
+// each branch the highest one holds, whether the managers have just made it or a node has reported it.
+
+// VolumeChoice is one volume of DecideVolumes.
+type VolumeChoice struct {
+	Name, Branch string
+	After        uint64 // State.LastDecision, when the choice was made
+}
+
+func (c DecideVolumes) check(x *tx) *Rejection {
+	for _, v := range c.Volumes {
+		if err := swarmnet.ValidateVolumeName(v.Name); err != nil {
+			return invalid(err)
+		}
+		if x.s.LastDecision(v.Name) > v.After {
+			return reject(FailedPrecondition, "volume %s has changed meanwhile: try again", v.Name)
+		}
+	}
+	_, r := x.node(c.Node)
+	if r == nil && c.Reserve != "" {
+		_, r = x.liveService(c.Reserve)
+	}
+	return r
+}
+
+func (c DecideVolumes) apply(x *tx) *Rejection {
+	if r := c.check(x); r != nil {
+		return r
+	}
+	var names []string
+	for _, v := range c.Volumes {
+		names = append(names, v.Name)
+		x.decide(v.Name, c.Node, v.Branch, x.nextGeneration(v.Name))
+	}
+	for _, id := range c.Carried {
+		if sl, ok := value(&x.s.slots, id); ok {
+			sl.Carried = true
+			x.carry(sl, c.Node, names)
+		}
+	}
+	if sl, placed := x.s.Slot(c.Reserve, 1); c.Reserve != "" && !placed {
+		x.placeSlot(sl, c.Node)
+	}
+	return nil
+}
+
+// nextGeneration follows the clock, because a counter would repeat itself after a restore.
+func (x *tx) nextGeneration(name string) uint64 {
+	return max(uint64(max(x.m.At.UnixMilli(), 0)), x.s.LastDecision(name)+1)
+}
+
+// decide makes a copy the current one of a branch. If it is that of another branch, the two become one.
+func (x *tx) decide(name string, node swarmnet.NodeID, branch string, generation uint64) {
+	v, _ := x.s.Volume(name, node)
+	if v.Current() && v.Branch != branch {
+		merged := max(branch, v.Branch)
+		branch = min(branch, v.Branch)
+		for _, c := range x.s.Shared().Branch(name, merged) {
+			o := *c
+			o.Branch = branch
+			put(x, o)
+		}
+	}
+	if v.Outdated && v.Branch != branch {
+		x.detachSlots(v)
+	}
+	v.Generation = generation
+	v.Branch = branch
+	v.Outdated = false
+	put(x, v) // even if it is missing, because its task is about to create it
+	x.settle(name, branch)
+}
+
+// settle outdates the copies of a branch that its last decision has not chosen.
+func (x *tx) settle(name, branch string) {
+	all := x.s.Shared().Branch(name, branch)
+	last := lastDecision(all)
+	for _, c := range all {
+		if c.Generation == last {
+			continue
+		}
+		x.putVolume(leftAt(*c, last))
+		x.stopTasksOn(*c)
+	}
+}
+
+// leftAt returns the record of a copy after a decision for another one.
+func leftAt(v swarmnet.VolumeCopy, generation uint64) swarmnet.VolumeCopy {
+	v.Left = generation
+	v.Outdated = true
+	v.MovesTo = ""
+	v.Move = 0
+	return withoutLoss(v)
+}
+
+// withoutLoss returns the record of a copy whose data nothing waits for any more. The node clears a Loss of its own when
+// it learns that.
+func withoutLoss(v swarmnet.VolumeCopy) swarmnet.VolumeCopy {
+	if v.Restored {
+		v.Loss = 0
+	}
+	v.Restored = false
+	v.Forgotten = v.Loss
+	return v
+}
+
+// stopTasksOn ends the tasks on a copy that is no longer current, so that their slots follow the decision.
+func (x *tx) stopTasksOn(v swarmnet.VolumeCopy) {
+	n, _ := x.s.Node(v.Node)
+	for _, t := range x.s.TasksOnVolumes(v.Node, []string{v.Name}) {
+		succeeds := func(o swarmnet.Task) bool { return o.Wanted() && o.Meta.Created > t.Meta.Created }
+		failsOver := !t.Spec.Pinned() && x.s.slotHas(t, succeeds) // the orchestrator ends it in the order of its update
+		switch {
+		case !x.s.tracks(t, v.Name) || failsOver:
+		case n.Status.State != swarmnet.NodeReady && t.Spec.OnNodeLoss() != swarmnet.NodeLossFence:
+			x.giveUp(t, "volume "+v.Name+" is now on another node")
+		case t.Desired == swarmnet.DesireReady:
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+		case t.Wanted():
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining}.apply(x)
+		}
+	}
+}
+
+// tracks reports whether a task must use the current copy of a volume.
+func (s *State) tracks(t swarmnet.Task, name string) bool {
+	uses, _ := s.volumesOf(t)
+	return slices.ContainsFunc(uses, func(u swarmnet.VolumeUse) bool { return u.Tracked && u.Name == name })
+}
+
+// checkCurrent rejects an assignment that was planned before the last decision about its volumes.
+func (s *State) checkCurrent(t swarmnet.Task) *Rejection {
+	uses, _ := s.volumesOf(t)
+	for _, u := range uses {
+		if v, _ := s.Volume(u.Name, t.Node); s.Decides() && u.Tracked && !v.Current() {
+			return reject(FailedPrecondition, "task %s would not get the current copy of volume %s", t.Name(), u.Name)
+		}
+	}
+	return nil
+}
+
+// carry puts a slot on the node to which some of its volumes have gone.
+func (x *tx) carry(sl swarmnet.Slot, node swarmnet.NodeID, names []string) {
+	taken := func(all []string) (out []string) {
+		for _, name := range all {
+			if slices.Contains(names, name) {
+				out = append(out, name)
+			}
+		}
+		return out
+	}
+	sl.Node = node
+	sl.Writes = taken(sl.Writes)
+	sl.Reads = taken(sl.Reads)
+	sl.Released = false
+	x.putSlot(sl)
+}
+
+// detachSlots takes a copy from its slots, because it passes to another branch. They look for their data like new ones.
+func (x *tx) detachSlots(v swarmnet.VolumeCopy) {
+	for _, sl := range x.s.SlotsOnVolumes(v.Node, []string{v.Name}) {
+		x.detachSlot(sl, v.Name)
+	}
+}
+
+func (x *tx) detachSlot(sl swarmnet.Slot, name string) {
+	others := slices.DeleteFunc(slices.Concat(sl.Writes, sl.Reads), func(o string) bool { return o == name })
+	x.carry(sl, sl.Node, others)
+}
+
+// placeSlot puts a slot on a node, with the volumes of its next task.
+func (x *tx) placeSlot(sl swarmnet.Slot, node swarmnet.NodeID) {
+	sl.Node = node
+	x.putSlot(sl)
+	v, _ := x.s.Service(sl.Service)
+	next := v.NextTask(sl.Number)
+	next.Node = node
+	x.takeVolumes(next)
+}
+
+// startsEmpty reports whether a slot has left data behind, and has only empty volumes that no other slot uses.
+func (s *State) startsEmpty(sl swarmnet.Slot) (left bool) {
+	for _, name := range slices.Concat(sl.Writes, sl.Reads) {
+		v, _ := s.Volume(name, sl.Node)
+		if v.MayHaveData() || v.Lost() || len(slices.Collect(s.Shared().SlotsOn(&v))) > 1 {
+			return false
+		}
+		left = left || (v.Current() && len(s.Shared().Branch(name, v.Branch)) > 1)
+	}
+	return left
+}
+
+func (c ForgetVolume) apply(x *tx) *Rejection {
+	v, known := x.s.Volume(c.Name, c.Node)
+	if !known || !x.s.Gone(&v) {
+		return reject(FailedPrecondition, "volume %s is no longer missing", c.Name)
+	}
+	v = withoutLoss(v)
+	v.HasData = false
+	v.Writing = false
+	if v.Current() { // if the data turns up on another node, it must not replace later writes
+		v.Generation = x.nextGeneration(c.Name)
+	}
+	if !x.s.nodes.has(string(c.Node)) {
+		v.Missing = true
+		for _, waiting := range slices.Collect(x.s.Shared().SlotsOn(&v)) {
+			sl := *waiting
+			sl.Released = true
+			put(x, sl)
+		}
+	}
+	x.putVolume(v)
+	return nil
+}
+
+// doubtVolumes marks the current copies of a backup, because they may have been moved or deleted since.
+func (x *tx) doubtVolumes() {
+	for _, c := range slices.Collect(x.s.Shared().Volumes()) {
+		if v := *c; x.s.Decides() && v.Current() {
+			v.Restored = true
+			put(x, v)
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// At feature level 5, the current copy of a volume follows from assignments. This file keeps those rules for its logs
+// and for clusters in an upgrade, and converts its records.
+
+// takeOldReport is takeReport at level 5.
+func (x *tx) takeOldReport(v swarmnet.VolumeCopy, report swarmnet.VolumeReport) {
+	known := v.Generation
+	v.VolumeReport = report
+	v.Generation = max(known, report.Generation)
+	if v.Generation > known {
+		x.learnChoice(&v)
+	}
+	x.putVolume(v)
+}
+
+// learnChoice records a choice that the state lacks, as it does after a restore.
+func (x *tx) learnChoice(v *swarmnet.VolumeCopy) {
+	v.Outdated = false
+	for _, o := range x.s.Shared().Copies(v.Name) {
+		switch {
+		case o.Node == v.Node || o.Generation == 0:
+		case o.Generation > v.Generation:
+			v.Outdated = true
+		case o.Generation < v.Generation:
+			x.outdate(*o)
+		}
+	}
+}
+
+func (x *tx) outdate(v swarmnet.VolumeCopy) {
+	v.Outdated, v.MovesTo, v.Move = true, "", 0
+	x.putVolume(v)
+}
+
+// choose makes a copy the current one, and returns its generation. Older copies of no service become outdated, and all
+// others too if the slot leaves them behind. A copy that another slot writes to never does.
+func (x *tx) choose(name string, node swarmnet.NodeID, leaves bool) uint64 {
+	v, _ := x.s.Volume(name, node)
+	changed := v.Generation == 0 || v.Outdated
+	next := uint64(max(x.m.At.UnixMilli(), 1)) // a counter would repeat itself after a restore
+	for _, o := range x.s.Shared().Copies(name) {
+		next = max(next, o.Generation+1)
+		if o.Node != node && !o.Outdated && o.MayHaveData() && !x.s.Shared().HasWriter(o) &&
+			(leaves || o.Generation == 0 && v.Supersedes(o.VolumeReport)) {
+			x.outdate(*o)
+			changed = true
+		}
+	}
+	if changed {
+		v.Generation, v.Outdated = next, false
+		x.putVolume(v)
+	}
+	return v.Generation
+}
+
+// recordSlotVolumes records the volumes of the slots from before swarmnet.VolumeLevel.
+func (x *tx) recordSlotVolumes() {
+	for _, sl := range slices.Collect(pointers(&x.s.slots)) {
+		v, _ := x.s.Service(sl.Service)
+		if t := v.NextTask(sl.Number); sl.Node != "" && !v.Spec.Mode.IsJob() { // a job may have run on any copy
+			t.Node = sl.Node
+			x.takeVolumes(t)
+			x.assumeWriting(t, sl.Used)
+		}
+	}
+}
+
+// recordDecisions converts the records from before swarmnet.DecisionLevel. It stops no task.
+func (x *tx) recordDecisions() {
+	for _, sl := range slices.Collect(pointers(&x.s.slots)) {
+		if sl.Released && sl.Node != "" { // that release has had its effect
+			placed := *sl
+			placed.Released = false
+			put(x, placed)
+		}
+	}
+	var names []string
+	for c := range x.s.Shared().Volumes() {
+		names = append(names, c.Name)
+	}
+	for _, name := range slices.Compact(names) {
+		x.recordBranches(name)
+	}
+}
+
+// oldClaim is the reason to keep a copy current at the upgrade.
+type oldClaim int
+
+const (
+	noClaim oldClaim = iota
+	readBySlot
+	chosenEarlier
+	writtenBySlot
+)
+
+// oldCopy is a copy with its strongest claim, and the slot that makes it.
+type oldCopy struct {
+	swarmnet.VolumeCopy
+	claim oldClaim
+	slot  string
+}
+
+func (s *State) oldCopy(c *swarmnet.VolumeCopy) oldCopy {
+	out := oldCopy{VolumeCopy: *c, slot: c.Writer}
+	if c.Current() {
+		out.claim = chosenEarlier
+	}
+	for sl := range s.Shared().SlotsOn(c) {
+		v, _ := s.Service(sl.Service)
+		switch {
+		case v.Spec.Mode.IsJob() || !s.tracks(v.NextTask(sl.Number), c.Name):
+		case slices.Contains(sl.Writes, c.Name) && (!c.Outdated || v.Spec.SpreadsVolumes()):
+			return oldCopy{*c, writtenBySlot, s.slotName(*sl)}
+		case !c.Outdated:
+			out.claim = max(out.claim, readBySlot)
+		}
+	}
+	return out
+}
+
+// recordBranches makes the copy with the strongest claim the main branch. Each other writer keeps a branch of its own.
+func (x *tx) recordBranches(name string) {
+	var all []oldCopy
+	for _, c := range x.s.Shared().Copies(name) {
+		all = append(all, x.s.oldCopy(c))
+	}
+	slices.SortStableFunc(all, func(a, b oldCopy) int {
+		return cmp.Or(cmp.Compare(b.claim, a.claim), cmp.Compare(b.Generation, a.Generation))
+	})
+	// After the restore of an old backup, the nodes may know later decisions. So this is not the present time.
+	generation := x.s.LastDecision(name) + 1
+	hasCurrent := all[0].claim != noClaim
+	writers := []string{"", all[0].slot}
+	for i, c := range all {
+		v := c.VolumeCopy
+		switch {
+		case i == 0 && hasCurrent:
+			v.Generation = generation
+			v.Outdated = false
+		case c.claim >= chosenEarlier && !slices.Contains(writers, c.slot):
+			writers = append(writers, c.slot)
+			v.Generation = generation
+			v.Outdated = false
+			v.Branch = x.s.NewBranch(name, c.slot)
+		case v.Generation == 0 && hasCurrent: // only file times have spoken against it
+			v.Outdated = false
+		case v.Recorded():
+			v.Left = generation
+			v.Outdated = true
+		}
+		x.putVolume(v)
+	}
+}
