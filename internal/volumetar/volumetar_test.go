@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/untar"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -93,26 +95,27 @@ func TestCopyEqualsItsSource(t *testing.T) {
 func TestTruncatedArchivesAreRefused(t *testing.T) {
 	_, archive := sample(t)
 	for size := 0; size < len(archive); size += 512 {
-		if err := Unpack(t.Context(), t.TempDir(), bytes.NewReader(archive[:size])); !errors.Is(err, errTruncated) {
+		err := Unpack(t.Context(), t.TempDir(), bytes.NewReader(archive[:size]))
+		if !errors.Is(err, untar.ErrTruncated) {
 			t.Errorf("%d of %d bytes: %v", size, len(archive), err)
 		}
 	}
 }
 
 func TestCoarsenKeepsAllData(t *testing.T) {
-	var data []extent
-	for i := range int64(3 * maxExtents) {
-		data = append(data, extent{i * 3 * blockSize, blockSize})
+	var data []untar.Extent
+	for i := range int64(3 * portableExtents) {
+		data = append(data, untar.Extent{Offset: i * 3 * blockSize, Length: blockSize})
 	}
-	got := coarsen(append([]extent{}, data...))
-	if len(got) != maxExtents {
+	got := fitMap(append([]untar.Extent{}, data...))
+	if len(got) != portableExtents {
 		t.Fatalf("%d extents", len(got))
 	}
 	for _, e := range data {
-		if e.offset >= got[0].offset+got[0].length {
+		if e.Offset >= got[0].Offset+got[0].Length {
 			got = got[1:]
 		}
-		if e.offset < got[0].offset || e.offset+e.length > got[0].offset+got[0].length {
+		if e.Offset < got[0].Offset || e.Offset+e.Length > got[0].Offset+got[0].Length {
 			t.Fatalf("%v is not in %v", e, got[0])
 		}
 	}

@@ -1,5 +1,6 @@
 // Package volumetar copies a directory through a tar archive, with owners, modes, times, links, devices, extended
-// attributes and holes. The format is that of GNU tar with --format=pax --sparse --xattrs. Sockets are left out.
+// attributes and holes. The format is that of GNU tar with --format=pax --sparse --xattrs. Sockets are left out, as are
+// attributes that belong to a host or a file system.
 //
 // Files are only reached through an open directory, so neither a container that changes links meanwhile nor an
 // archive can lead outside.
@@ -18,12 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-)
 
-const (
-	xattrPrefix = "SCHILY.xattr."
-	// selinuxLabel is not copied, because each host gives its own.
-	selinuxLabel = "security.selinux"
+	"github.com/swarmnet/swarmnet/internal/untar"
 )
 
 // The name of a record cannot contain "=".
@@ -44,18 +41,19 @@ func about(name string, err error) error {
 
 // walker visits files in the order of their names. visit gets the open file of a regular one.
 type walker struct {
-	ctx     context.Context
-	visit   func(*tar.Header, *os.File) error
-	linked  map[[2]uint64]string // the first name of each device and inode with several
-	scratch []byte
+	ctx       context.Context
+	keepXattr func(name string) bool
+	visit     func(*tar.Header, *os.File) error
+	linked    map[[2]uint64]string // the first name of each device and inode with several
+	scratch   []byte
 }
 
-func walk(ctx context.Context, dir string, visit func(*tar.Header, *os.File) error) error {
+func walk(ctx context.Context, dir string, keepXattr func(string) bool, visit func(*tar.Header, *os.File) error) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
 	const maxXattr = 64 << 10 // of a value, and of the list of names
-	return walker{ctx, visit, map[[2]uint64]string{}, make([]byte, maxXattr)}.entry(dir+"/.", ".")
+	return walker{ctx, keepXattr, visit, map[[2]uint64]string{}, make([]byte, maxXattr)}.entry(dir+"/.", ".")
 }
 
 func (w walker) entry(path, name string) (err error) {
@@ -65,6 +63,9 @@ func (w walker) entry(path, name string) (err error) {
 		}
 		err = about(name, err)
 	}()
+	if err := untar.CheckPath(name); err != nil { // no archive is written that Unpack would refuse
+		return err
+	}
 	h, err := w.header(path, name)
 	if err != nil || h == nil {
 		return err
@@ -121,30 +122,44 @@ func (w walker) header(path, name string) (*tar.Header, error) {
 		}
 		w.linked[inode] = name
 	}
-	h.PAXRecords, err = w.xattrs(path)
+	h.PAXRecords, err = w.xattrs(path, name)
 	return h, err
 }
 
-func (w walker) xattrs(path string) (map[string]string, error) {
+// maxXattrs bounds the records of one file, and leaves room for its paths in untar.MaxHeader.
+const maxXattrs = 950 << 10
+
+func (w walker) xattrs(path, name string) (map[string]string, error) {
 	records := map[string]string{}
 	n, err := unix.Llistxattr(path, w.scratch)
 	if errors.Is(err, unix.ENOTSUP) {
 		return records, nil
 	}
-	for key := range strings.SplitSeq(string(w.scratch[:max(n, 0)]), "\x00") {
-		if key != "" && key != selinuxLabel && err == nil {
-			n, err = unix.Lgetxattr(path, key, w.scratch)
-			records[xattrPrefix+escapeKey.Replace(key)] = string(w.scratch[:max(n, 0)])
+	if err != nil {
+		return nil, err
+	}
+	size := 0
+	for key := range strings.SplitSeq(string(w.scratch[:n]), "\x00") {
+		if key == "" || !w.keepXattr(key) {
+			continue
+		}
+		n, err := unix.Lgetxattr(path, key, w.scratch)
+		if err != nil {
+			return nil, err
+		}
+		record := untar.XattrPrefix + escapeKey.Replace(key)
+		records[record] = string(w.scratch[:n])
+		size += len("65536 =\n") + len(record) + n
+		if size > maxXattrs {
+			return nil, fmt.Errorf("the attributes of %.200q are too large: at most %d KiB are possible",
+				name, maxXattrs>>10)
 		}
 	}
-	return records, err
+	return records, nil
 }
 
-// extent is a part of a file.
-type extent struct{ offset, length int64 }
-
 // extents returns the parts of a file that are not holes.
-func extents(f *os.File, size int64) (data []extent, _ error) {
+func extents(f *os.File, size int64) (data []untar.Extent, _ error) {
 	for at := int64(0); at < size; {
 		start, err := f.Seek(at, unix.SEEK_DATA)
 		if err == nil {
@@ -156,7 +171,7 @@ func extents(f *os.File, size int64) (data []extent, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		data = append(data, extent{start, min(at, size) - start})
+		data = append(data, untar.Extent{Offset: start, Length: min(at, size) - start})
 	}
 	return data, nil
 }

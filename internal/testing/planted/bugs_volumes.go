@@ -40,14 +40,14 @@ func volumeBugs() []Bug {
 		Why:  "A task starts on the data from before a move.",
 	}, {
 		Name: "move-accepts-half-an-archive", File: "internal/volumetar/unpack.go",
-		Old:  "tar.NewReader(unending{r})",
-		New:  "tar.NewReader(r)",
+		Old:  "untar.NewReader(ctx, unending{r})",
+		New:  "untar.NewReader(ctx, r)",
 		Test: Test{"internal/volumetar", "TestTruncatedArchivesAreRefused"},
 		Why:  "A volume is restored without its last files.",
 	}, {
-		Name: "move-follows-a-link", File: "internal/volumetar/unpack.go",
-		Old:  "u.root.OpenFile(name, ",
-		New:  "os.OpenFile(u.root.Name()+\"/\"+name, ",
+		Name: "move-follows-a-link", File: "internal/untar/tree.go",
+		Old:  "next, target, err := enter(dir, level)",
+		New:  `target := ""; next, err := os.OpenRoot(t.Name() + "/" + above + level + "/.")`,
 		Test: Test{"internal/volumetar", "FuzzUnpackStaysInside"},
 		Why:  "An archive writes outside its volume.",
 	}}
