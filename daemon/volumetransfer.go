@@ -2,12 +2,10 @@ package daemon
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
@@ -88,9 +86,7 @@ func (s transferServer) ExportVolume(req *pb.ExportVolumeRequest, stream pb.Tran
 		return imageError(err)
 	}
 	if req.GetVerify() {
-		_ = stream.Send(&pb.VolumePart{Verifying: true}) // the next Send fails, too
-		sum, err := volumetar.Sum(ctx, dir)
-		if err = cmp.Or(err, stream.Send(&pb.VolumePart{Checksum: sum})); err != nil {
+		if err := sendChecksums(stream, dir); err != nil {
 			return imageError(err)
 		}
 	}
@@ -146,32 +142,6 @@ func (s transferServer) checkImport(a *agent.Agent, start *pb.ImportVolumeStart)
 	case !start.GetForce() && s.d.containers.VolumeHasFiles(name):
 		return status.Errorf(codes.AlreadyExists,
 			"volume %s on %s has files: --force moves them to another volume", name, s.d.cfg.Hostname)
-	}
-	return nil
-}
-
-// receiveVolume unpacks an archive, and compares the files with the checksum of their source, if it sends one.
-func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string) error {
-	verify := false
-	err := volumetar.Unpack(stream.Context(), dir, chunks.Reader(func() (*pb.VolumePart, error) {
-		part, err := stream.Recv()
-		if verify = part.GetVerifying(); verify {
-			err = io.EOF
-		}
-		return part, err
-	}))
-	if err != nil || !verify {
-		return err
-	}
-	sum, err := volumetar.Sum(stream.Context(), dir)
-	if err != nil {
-		return err
-	}
-	if last, _ := stream.Recv(); !bytes.Equal(last.GetChecksum(), sum) {
-		return errors.New("the copy differs from its source, which may have been changed meanwhile")
-	}
-	if _, err = stream.Recv(); !errors.Is(err, io.EOF) { // the export may fail at its very end
-		return errors.New("the source has not confirmed the copy")
 	}
 	return nil
 }

@@ -489,7 +489,10 @@ type VolumePart struct {
 	// The archive is complete, and checksum follows.
 	Verifying bool `protobuf:"varint,3,opt,name=verifying,proto3" json:"verifying,omitempty"`
 	// The checksum of the source's files. An import fails if its files differ.
-	Checksum      []byte `protobuf:"bytes,4,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	Checksum []byte `protobuf:"bytes,4,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	// The next bytes of a list of the source's files with their checksums, between data and verifying. An import uses it
+	// to name the file that differs.
+	Listing       []byte `protobuf:"bytes,5,opt,name=listing,proto3" json:"listing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +551,13 @@ func (x *VolumePart) GetVerifying() bool {
 func (x *VolumePart) GetChecksum() []byte {
 	if x != nil {
 		return x.Checksum
+	}
+	return nil
+}
+
+func (x *VolumePart) GetListing() []byte {
+	if x != nil {
+		return x.Listing
 	}
 	return nil
 }
@@ -1069,13 +1079,14 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x13ExportVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x16\n" +
-	"\x06verify\x18\x03 \x01(\bR\x06verify\"\x90\x01\n" +
+	"\x06verify\x18\x03 \x01(\bR\x06verify\"\xaa\x01\n" +
 	"\n" +
 	"VolumePart\x124\n" +
 	"\x05start\x18\x01 \x01(\v2\x1e.swarmnet.v1.ImportVolumeStartR\x05start\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x1c\n" +
 	"\tverifying\x18\x03 \x01(\bR\tverifying\x12\x1a\n" +
-	"\bchecksum\x18\x04 \x01(\fR\bchecksum\"\xdc\x01\n" +
+	"\bchecksum\x18\x04 \x01(\fR\bchecksum\x12\x18\n" +
+	"\alisting\x18\x05 \x01(\fR\alisting\"\xdc\x01\n" +
 	"\x11ImportVolumeStart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12B\n" +
 	"\x06labels\x18\x02 \x03(\v2*.swarmnet.v1.ImportVolumeStart.LabelsEntryR\x06labels\x12\x14\n" +
