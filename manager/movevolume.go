@@ -230,6 +230,7 @@ func (m mover) copy(ctx context.Context, name string, source, target grpc.Client
 // pass forwards an export until it ends or the import fails. It returns the error of the export.
 func (m mover) pass(in pb.Transfer_ImportVolumeClient, out pb.Transfer_ExportVolumeClient) error {
 	copied, told := uint64(0), time.Now()
+	verifying := false
 	for {
 		part, err := out.Recv()
 		if errors.Is(err, io.EOF) {
@@ -242,7 +243,8 @@ func (m mover) pass(in pb.Transfer_ImportVolumeClient, out pb.Transfer_ExportVol
 			_ = m.client.Send(&pb.MoveVolumeProgress{Copied: copied})
 			told = time.Now()
 		}
-		if part.GetVerifying() {
+		if copyEnded := part.GetVerifying() || len(part.GetListing()) > 0; copyEnded && !verifying {
+			verifying = true
 			m.say("verifying the copy")
 		}
 	}
