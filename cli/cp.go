@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/cptar"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -118,7 +119,7 @@ func (c copier) download(ctx context.Context, source, target string, stdout io.W
 		return fmt.Errorf("cannot copy to %s: %w", target, err)
 	}
 	defer renamed.Close()
-	return archive.UntarUncompressed(renamed, dir,
+	return cptar.Unpack(ctx, dir, renamed,
 		&archive.TarOptions{NoLchown: !c.keepOwners, NoOverwriteDirNonDir: true, BestEffortXattrs: true})
 }
 

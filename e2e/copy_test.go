@@ -44,6 +44,14 @@ func TestContainersCopyPauseAndSave(t *testing.T) {
 		says("docker "+next+" box", "box")
 	}
 
+	t.Log("an archive that is cut off leaves the old file; holes stay holes")
+	for _, cp := range []string{"docker cp", "swarmnet cp"} {
+		says(strings.ReplaceAll(`head -c 99999 /dev/zero >a; tar cf a.tar a; head -c 9999 a.tar >cut.tar
+			CP - box:/new <cut.tar 2>&1 | grep -o incomplete; docker exec box sh -c 'busybox ls -A /new; cat /new/a'
+			truncate -s 1T holes; tar cS holes | CP - box:/data; docker exec box busybox stat -c '%s %b' /data/holes`,
+			"CP", cp), "incomplete a a 1099511627776 0")
+	}
+
 	t.Log("pause")
 	d.tells(`docker pause box; docker ps -f status=paused; docker pause box; swarmnet exec box true
 		docker cp box:/data/version - | tar xO; docker events --since 1h --until $(date +%s.%N)`,

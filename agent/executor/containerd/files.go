@@ -12,8 +12,9 @@ import (
 	"github.com/containerd/containerd/api/services/snapshots/v1"
 	"github.com/containerd/continuity/fs"
 	"github.com/moby/go-archive"
-	"github.com/moby/go-archive/compression"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/swarmnet/swarmnet/internal/cptar"
 )
 
 // fromRoot makes a path absolute. It keeps a final "/" or "/.", which change what is copied.
@@ -68,7 +69,7 @@ type UnpackOptions struct {
 
 // Unpack extracts a tar archive, which may be compressed, into an existing directory.
 func (f Files) Unpack(ctx context.Context, dir string, r io.Reader, o UnpackOptions) error {
-	content, err := compression.DecompressStream(r) // it may start a program, which must be the node's
+	content, err := cptar.Decompress(r) // it may start a program, which must be the node's
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func (f Files) Unpack(ctx context.Context, dir string, r io.Reader, o UnpackOpti
 			}
 			options.ChownOpts = &archive.ChownOpts{UID: int(ids.UID), GID: int(ids.GID)}
 		}
-		return archive.Unpack(content, fromRoot(dir+"/"), options)
+		return cptar.Unpack(ctx, fromRoot(dir+"/"), content, options)
 	})
 }
 
