@@ -49,7 +49,8 @@ func Unpack(ctx context.Context, dir string, r io.Reader) error {
 			return err
 		}
 	}
-	u := unpacker{untar.NewReader(ctx, unending{r}), untar.Tree{Root: root}, untar.NewDirTimes(root)}
+	u := unpacker{in: untar.NewReader(ctx, unending{r}), tree: untar.Tree{Root: root}, times: untar.NewDirTimes(root)}
+	defer func() { u.dir.Close() }()
 	if err := u.all(); err != nil {
 		return err
 	}
@@ -63,9 +64,12 @@ type unpacker struct {
 	in    *untar.Reader
 	tree  untar.Tree
 	times *untar.DirTimes
+
+	dir     *os.File // the directory of the latest entry
+	dirPath string   // has no links, so it stays valid: no entry replaces a directory
 }
 
-func (u unpacker) all() error {
+func (u *unpacker) all() error {
 	for {
 		e, err := u.in.Next()
 		switch {
@@ -82,18 +86,28 @@ func (u unpacker) all() error {
 	}
 }
 
-func (u unpacker) entry(e untar.Entry) error {
-	parent, path, err := u.tree.OpenParent(e.Name)
+// enterParent makes u.dir the directory of an entry, and returns the entry's path.
+func (u *unpacker) enterParent(name string) (string, error) {
+	if path := untar.Relative(name); filepath.IsLocal(path) && filepath.Dir(path) == u.dirPath {
+		return path, nil
+	}
+	parent, path, err := u.tree.OpenParent(name)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer parent.Close()
-	dir, err := parent.Open(".")
+	u.dir.Close()
+	u.dirPath = filepath.Dir(path)
+	u.dir, err = parent.Open(".")
+	return path, err
+}
+
+func (u *unpacker) entry(e untar.Entry) error {
+	path, err := u.enterParent(e.Name)
 	if err != nil {
 		return err
 	}
-	defer dir.Close()
-	if err := u.create(within(dir, filepath.Base(path)), e); err != nil || e.Typeflag != tar.TypeDir {
+	if err := u.create(within(u.dir, filepath.Base(path)), e); err != nil || e.Typeflag != tar.TypeDir {
 		return err
 	}
 	return u.times.Add(path, e.ModTime)
@@ -102,7 +116,7 @@ func (u unpacker) entry(e untar.Entry) error {
 var nodeTypes = map[byte]uint32{tar.TypeChar: unix.S_IFCHR, tar.TypeBlock: unix.S_IFBLK, tar.TypeFifo: unix.S_IFIFO}
 
 // create makes a file. Only the last element of path may be a link, which it does not follow.
-func (u unpacker) create(path string, e untar.Entry) (err error) {
+func (u *unpacker) create(path string, e untar.Entry) (err error) {
 	h := e.Header
 	if was, err := os.Lstat(path); err == nil { // a later entry replaces an earlier one, unless that is a directory
 		if was.IsDir() && h.Typeflag == tar.TypeDir {
@@ -132,7 +146,7 @@ func (u unpacker) create(path string, e untar.Entry) (err error) {
 	return setAttributes(path, h)
 }
 
-func (u unpacker) write(path string, e untar.Entry) error {
+func (u *unpacker) write(path string, e untar.Entry) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ func FuzzUnpackStaysInside(f *testing.F) {
 	for _, entries := range []string{
 		"0 ../out/file", "0 /out/file", "2 l ../out,0 l/file", "2 l /out,5 l/new", "2 l ../out/file,0 l",
 		"1 h ../out/file,0 h", "2 l ../out,1 h l/file", "2 l ../out,5 l", "5 d,2 d ../out", "5 ..", "6 p,0 p/x",
-		"5 a,5 b,2 l a,5 l/x,2 l b,2 b/x ../../out", "2 l ../out/new,0 l/x/y",
+		"5 a,5 b,2 l a,5 l/x,2 l b,2 b/x ../../out", "2 l ../out/new,0 l/x/y", "0 f,5 ..",
 	} {
 		f.Add(entries)
 	}
