@@ -34,6 +34,7 @@ const (
 	CauseOutOfMemory   CauseCode = "out-of-memory"
 	CauseUnhealthy     CauseCode = "unhealthy" // the error of the check
 	CauseNodeRestarted CauseCode = "node-restarted"
+	CauseSecondWriter  CauseCode = "second-writer" // the ShortName of the first
 )
 
 // These are the causes of a task that is not placed.

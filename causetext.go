@@ -46,6 +46,7 @@ var oldPrefixes, oldPhrases = []oldWords{
 	{"the job has failed: ", CauseJobFailed}, {"rebalance in progress", CauseRebalancing},
 	{"waiting for the addresses of the task before it", CausePassing}, {"fenced: ", CauseFenced},
 }, []oldWords{
+	{"waiting for writer ", CauseSecondWriter},
 	{"no suitable node", CauseNoNode}, {"command not found", CauseNotFound},
 	{"command cannot be run", CauseNotExecutable}, {"containerd does not answer", CauseContainerd},
 	{"mount source ", CauseMount}, {"sysctl ", CauseSysctl}, {"ulimit ", CauseUlimit}, {` user "`, CauseUser},

@@ -24,7 +24,7 @@ var pure = []string{
 	"doctor", "firewall", "trace", "policy", "pathmtu", "internal/ordered", "internal/changes", "internal/version",
 	"internal/affinity", "internal/floating", "internal/flows", "internal/limits", "manager/internal/agenda",
 	"manager/internal/findings", "manager/internal/homes", "internal/spelling", "internal/knock", "internal/outbound",
-	"internal/strain", "internal/inetsum", "internal/ownlabels", "internal/dnsnames",
+	"internal/strain", "internal/inetsum", "internal/ownlabels", "internal/dnsnames", "internal/writers",
 }
 
 // notPure lists the imports that are forbidden in pure packages, with the reasons.

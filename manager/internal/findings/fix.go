@@ -53,6 +53,8 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 			"; if the program starts slowly, set --health-start-period"
 	case swarmnet.CauseNodeRestarted:
 		return update(s, "--force")
+	case swarmnet.CauseSecondWriter:
+		return why.Advice
 	case swarmnet.CauseNoNode:
 		return strings.Join(append(details(), "add a suitable node"), ", or ")
 	case swarmnet.CauseConstraints:
