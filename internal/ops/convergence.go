@@ -175,7 +175,7 @@ func stopped(s swarmnet.Service, version uint64) error {
 // undecided returns an error if a slot has waited for a user's decision for stallTime, because waiting does not help.
 func (p *patience) undecided(c convergence, now time.Time) error {
 	for _, problem := range c.Status.Problems {
-		if problem.Why().Code == swarmnet.CauseAwaitsUser {
+		if code := problem.Why().Code; code == swarmnet.CauseAwaitsUser || code == swarmnet.CauseSecondWriter {
 			p.undecidedSince = cmp.Or(p.undecidedSince, now)
 			if now.Sub(p.undecidedSince) < stallTime {
 				return nil

@@ -64,7 +64,7 @@ func (s *service) startsEarly(t *swarmnet.Task) bool {
 func (s *service) relieves(next, old *swarmnet.Task) bool {
 	switch {
 	case s.roll.order == swarmnet.StartFirst:
-		return s.serves(next)
+		return s.serves(next) || awaitsOwnSlot(next)
 	case !s.stays(old) || next.Desired > swarmnet.DesireReady && !next.Status.State.Terminal():
 		return true
 	case next.Status.State == swarmnet.TaskNew:

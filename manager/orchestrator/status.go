@@ -183,6 +183,8 @@ func (c *convergence) findTaskProblems(updating bool) {
 		}
 		f, hasFailed := failed[p]
 		switch why := t.Status.Why(); {
+		case why.Code == swarmnet.CauseSecondWriter:
+			c.writerProblem(t, why)
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
 			held := heldUpdate(&c.Service, why)
 			why.Advice += held

@@ -151,16 +151,21 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.Task.Resources.Limits.Pids = uint64(number)
 		case "max-per-node":
 			spec.Task.Placement.MaxPerNode = uint32(number)
-		case "volume", "bind":
+		case "volume", "bind", "nfs":
 			spec.Task.Mounts, spec.Task.Command = nil, nil
 			for i, source := range vals {
 				m := swarmnet.Mount{Type: swarmnet.MountVolume, Source: source, Target: fmt.Sprint("/data", i)}
+				if k == "nfs" {
+					m.Volume = &swarmnet.VolumeOptions{Type: "nfs", Device: "server:/" + source}
+				}
 				if k == "bind" {
 					m.Type = swarmnet.MountBind
 				}
 				spec.Task.Mounts = append(spec.Task.Mounts, m)
 			}
 			spec.Task.Container = &swarmnet.Container{Image: "db"}
+		case "exclusive":
+			spec.Task.Labels = map[string]string{"swarmnet.exclusive": vals[0]}
 		case "image":
 			spec.Task.Container, spec.Task.Command = &swarmnet.Container{Image: vals[0]}, nil
 		case "platform":

@@ -39,7 +39,7 @@ func Follow(a *agenda.Agenda) {
 			if t.Spec.HasData() {
 				w.On(agenda.Volumes)
 			}
-			done = p.placeAtHome(t)
+			done = p.awaitsWriter(t) || p.placeAtHome(t)
 		})
 		return done
 	})
@@ -159,6 +159,9 @@ func leaves(t *swarmnet.Task, later []*swarmnet.Task) bool {
 // place assigns a task to the zone and node with the fewest tasks of the same service. Among several, it takes the
 // node with the fewest tasks in total. Nodes where such tasks fail come last.
 func (p *planner) place(t *swarmnet.Task) {
+	if p.awaitsWriter(t) { // it may have been placed in this pass
+		return
+	}
 	if t.Node != "" {
 		p.placeOn(t, t.Node)
 		return

@@ -8,6 +8,9 @@ func (p *planner) unfit(t *swarmnet.Task, node int) error {
 	if why := p.d.View().CheckFit(*t, *n); why != nil {
 		return why
 	}
+	if p.ignoresExclusive(t, n) {
+		return swarmnet.CauseOldNode.Errorf("its swarmnet is too old for an exclusive volume")
+	}
 	wants, reserved, has := t.Spec.Resources.Reservations, p.usage[node].Reserved, n.Description.Resources
 	if wants != (swarmnet.Resources{}) && t.Desired == swarmnet.DesireReady && p.d.View().Prepares(*n) {
 		for o := range p.view.TasksBeside(t) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/writers"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -48,9 +49,9 @@ var Acknowledgements = Topic{kind: ofAcknowledgements}
 // Addresses stands for the addresses that tasks, slots and services hold on a network, and for its policies.
 func Addresses(id swarmnet.NetworkID) Topic { return Topic{ofAddresses, string(id)} }
 
-// TakesRoom reports whether a task competes with those of other services for a node.
+// TakesRoom reports whether a task competes with those of other services for a node, or for a volume on a server.
 func TakesRoom(t *swarmnet.Task) bool {
-	return t.Spec.Resources.Reservations != swarmnet.Resources{} ||
+	return t.Spec.Resources.Reservations != swarmnet.Resources{} || writers.OnServer(t.Spec) ||
 		slices.ContainsFunc(t.Ports, func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishHost })
 }
 

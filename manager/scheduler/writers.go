@@ -1,0 +1,55 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/writers"
+)
+
+// awaitsWriter lets a task wait while another one excludes it from a volume on a server, and reports whether it does.
+// Nodes decide the same for their own volumes, but do not see each other's tasks.
+func (p *planner) awaitsWriter(t *swarmnet.Task) bool {
+	if !writers.OnServer(t.Spec) {
+		return false
+	}
+	next := p.remoteWriter(t)
+	strict := slices.ContainsFunc(next.Writes, writers.Write.Strict)
+	var placed []writers.Writer
+	for s := range p.view.Services() {
+		declares := writers.Declares(s.Spec.Task) || (s.Previous != nil && writers.Declares(s.Previous.Task))
+		if !strict && !declares {
+			continue
+		}
+		for o := range p.view.TasksByService(s.ID) {
+			mayRun := o.Status.State >= swarmnet.TaskAssigned && !o.Status.State.Terminal()
+			if mayRun && writers.OnServer(o.Spec) && !p.follows(t, o) {
+				placed = append(placed, p.remoteWriter(o))
+			}
+		}
+	}
+	conflict := writers.Check(next, placed)
+	if conflict != nil {
+		p.explain(t, conflict.Err())
+	}
+	return conflict != nil
+}
+
+// follows reports whether the orchestrator decides when t starts after an earlier task of its slot.
+func (p *planner) follows(t, earlier *swarmnet.Task) bool {
+	sameSlot := t.Service == earlier.Service && t.ShortName() == earlier.ShortName()
+	return sameSlot && (t.Desired == swarmnet.DesireReady || p.view.Lost(earlier))
+}
+
+func (p *planner) remoteWriter(t *swarmnet.Task) writers.Writer {
+	spec := t.SpecOn(*cmp.Or(p.view.Node(t.Node), &swarmnet.Node{}))
+	writes := writers.Of(spec, writers.Presumed(spec).PostgresDir())
+	return writers.Writer{Task: *t, Writes: slices.DeleteFunc(writes, func(w writers.Write) bool { return !w.Remote })}
+}
+
+// ignoresExclusive reports whether a node is too old for a task's exclusive volume. Below writers.Level all nodes may
+// be, so the command only warns.
+func (p *planner) ignoresExclusive(t *swarmnet.Task, n *swarmnet.Node) bool {
+	return n.Description.FeatureLevel < writers.Level && p.d.View().Level() >= writers.Level && writers.Declares(t.Spec)
+}
