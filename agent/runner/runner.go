@@ -37,6 +37,10 @@ type runner struct {
 	// appliedAt is the start of the last pass over the sandbox if it changed nothing, and otherwise its end, in
 	// nanoseconds.
 	appliedAt atomic.Int64
+	// admitted is set from admit until the workload has started. postgres is the result of postgresDir.
+	admitted atomic.Bool
+	postgres atomic.Pointer[string]
+	succeeds atomic.Bool // see noteSuccession
 
 	mu             sync.Mutex // protects the fields that other goroutines set
 	want           desired.Task
@@ -67,6 +71,7 @@ type runner struct {
 	attached   bool // the resolver has the sockets of the sandbox
 	released   bool
 	checks     context.CancelFunc // stops the health checks; nil: there are none
+	recheck    *time.Timer        // wakes a second writer
 	fetch      *fetch
 	dataCheck  *time.Timer    // repeats awaitData
 	login      swarmnet.Login // with which fetch was begun

@@ -26,6 +26,8 @@ type Runners struct {
 	starts  chan struct{} // semaphore for creating sandboxes and workloads
 	updates chan struct{} // semaphore for changing sandboxes
 
+	admission sync.Mutex // orders the decisions of admit
+
 	mu  sync.Mutex
 	all map[swarmnet.TaskID]*runner
 }

@@ -75,6 +75,11 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		in.NetworkErr, in.NetworkFor = blocked, lasting
 	}
 	out := r.decide(want, in)
+	r.noteSuccession(want.Task, out)
+	if out.Action == task.Start {
+		out = r.admit(ctx, want.Task, out)
+		defer r.admitted.Store(false)
+	}
 	if resumed && out.Row == gossip.EndpointUnknown {
 		out.Row = gossip.EndpointDraining // without a row, other nodes assume that it still runs
 	}

@@ -23,6 +23,7 @@ const (
 	taskPrefix    = ".task."    // see TaskDir
 	mountPrefix   = ".mount."   // a mount point for a container that is about to start
 	tmpfsPrefix   = ".tmpfs."   // the mount point of a volume in memory
+	imagePoint    = ".image"    // where the files of images are mounted, each in its own mount namespace
 )
 
 // ErrExists means that a volume exists with other settings.
