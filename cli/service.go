@@ -72,7 +72,6 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if !w.quiet {
 				a.notePolicy(cmd.Context(), m.GetSpec())
 			}
-			a.noteStartFirst(m.GetSpec())
 			a.noteBalancing(cmd.Context(), m.GetSpec())
 			a.noteDockerSocket(m.GetSpec(), "")
 			a.warn(client.HiddenAliases(cmd.Context(), m.GetSpec()))
@@ -286,7 +285,6 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		if moved || f.Changed("balance") {
 			a.noteBalancing(cmd.Context(), m.GetSpec())
 		}
-		a.noteStartFirst(m.GetSpec())
 		a.noteDockerSocket(m.GetSpec(), socketNote)
 		return a.wait(cmd.Context(), w, m)
 	}}

@@ -126,13 +126,3 @@ func waitingSlots(ctx context.Context, c pb.ControlClient) (out []ref, err error
 	}
 	return out, err
 }
-
-// noteStartFirst warns of a service that has two tasks on one volume during an update or a rollback.
-func (a *app) noteStartFirst(m *pb.ServiceSpec) {
-	s, _ := wire.ServiceSpecFromProto(m) // a spec that this version cannot read gets no warning
-	both := (s.Update.Order == swarmnet.StartFirst || s.Rollback.Order == swarmnet.StartFirst) && !s.KeepAddresses
-	if volumes := s.Task.WritableVolumes(); both && len(volumes) > 0 {
-		fmt.Fprintf(a.stderr, "warning: with start-first, two tasks write to volume %s at the same time: "+
-			"use stop-first, unless the program allows that\n", printable(volumes[0]))
-	}
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -40,7 +41,9 @@ func (a *app) volumeCreateCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "create [VOLUME]", Short: "Create a volume on this node", Args: atMost("VOLUME"),
 		Long: `Create a volume on this node, and print its name. With the options type, device and o, as in
 mount(8), each container mounts that device. For a service, give the options in its --mount instead:
-then each node creates the volume, and one on a server pins no task to its node.`,
+then each node creates the volume, and one on a server pins no task to its node.
+
+With the label swarmnet.exclusive, only one container of this node at a time can write to the volume.`,
 		Example: "  swarmnet volume create cache\n" +
 			"  swarmnet volume create -o type=nfs -o device=:/export/media -o o=addr=192.0.2.9,nfsvers=4 media",
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -59,6 +62,9 @@ then each node creates the volume, and one on a server pins no task to its node.
 			if err != nil {
 				return err
 			}
+			mounts := []swarmnet.Mount{{Type: swarmnet.MountVolume, Source: name, Volume: &o}}
+			a.warn(a.ops().OldDaemonWarnings(cmd.Context(), swarmnet.TaskSpec{Mounts: mounts}))
+			a.warn(ownlabels.Volume.Warnings(o.Labels))
 			req := &pb.CreateVolumeRequest{Name: name, Options: wire.VolumeOptionsToProto(&o)}
 			if _, err = images.CreateVolume(cmd.Context(), req); err == nil {
 				fmt.Fprintln(a.stdout, name)

@@ -52,7 +52,7 @@ func (a *app) volumeTransfer(ctx context.Context, name string) (pb.TransferClien
 			a.note("volume " + name + " is on " + copies[0].GetNodeName())
 		}
 	}
-	mount := swarmnet.Mount{Type: swarmnet.MountVolume, Source: name}
+	mount := swarmnet.Mount{Type: swarmnet.MountVolume, Source: name, ReadOnly: true}
 	a.warn(a.ops().VolumeWarnings(ctx, swarmnet.TaskSpec{Mounts: []swarmnet.Mount{mount}}))
 	return pb.NewTransferClient(a.conn), a.ops().Remote
 }

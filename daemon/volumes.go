@@ -31,6 +31,19 @@ func volumeUsers(a *agent.Agent) map[string][]string {
 	return users
 }
 
+// volumeWriters returns the name of a running sandbox or task for each of some volumes that one may write to.
+func volumeWriters(a *agent.Agent, names []string) map[string]string {
+	writers := map[string]string{}
+	for _, sb := range allSandboxes(a) {
+		for _, name := range sb.Spec.Task.WritableVolumes() {
+			if sb.State == swarmnet.SandboxRunning && slices.Contains(names, name) {
+				writers[name] = sb.Spec.Name
+			}
+		}
+	}
+	return writers
+}
+
 func (s imagesServer) CreateVolume(ctx context.Context, req *pb.CreateVolumeRequest) (*pb.CreateVolumeResponse, error) {
 	options := cmp.Or(wire.VolumeOptionsFromProto(req.GetOptions()), &swarmnet.VolumeOptions{})
 	if err := cmp.Or(swarmnet.ValidateVolumeName(req.GetName()), options.Validate()); err != nil {
@@ -97,7 +110,7 @@ func (s imagesServer) CheckVolumes(ctx context.Context, req *pb.VolumeNames) (*p
 		return nil, err
 	}
 	needs, known := a.Volumes().Needs(ctx, req.GetNames()...)
-	out := &pb.CheckVolumesResponse{Warnings: needs.GetWarnings()}
+	out := &pb.CheckVolumesResponse{Warnings: needs.GetWarnings(), Writers: volumeWriters(a, req.GetNames())}
 	if !known {
 		for _, name := range req.GetNames() {
 			out.Warnings = append(out.Warnings,

@@ -131,6 +131,8 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{
 		Spec: wire.ServiceSpecToProto(*spec), Login: login, Companions: c.Companions, MoreMayFollow: c.MoreMayFollow,
 	})
+	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(*spec), Login: login})
+	noteOldManagers(ctx, control, *spec, m)
 	return m, c.explainNodeNetwork(ctx, *spec, err)
 }
 
@@ -180,6 +182,7 @@ func (c Client) ChangeService(ctx context.Context, ref string,
 	}
 	m, err := control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec,
 		Version: s.Meta.Updated, UpdateMask: mask})
+	noteOldManagers(ctx, control, s.Spec, m)
 	during := !s.Update.Settled() && m.GetUpdate().GetStarted().AsTime().Equal(s.Update.Started)
 	return Change{m, during}, err
 }

@@ -37,7 +37,8 @@ func ListClusterVolumes(ctx context.Context, c pb.ControlClient, name string, si
 	return all, err
 }
 
-// VolumeWarnings returns a line for each volume of a sandbox whose current data is, or may be, on another node.
+// VolumeWarnings returns a line for each volume of a sandbox whose current data is, or may be, on another node, and
+// for each that gets a second writer.
 func (c Client) VolumeWarnings(ctx context.Context, spec swarmnet.TaskSpec) []string {
 	req := &pb.VolumeNames{}
 	for _, u := range spec.LocalVolumes() {
@@ -53,7 +54,7 @@ func (c Client) VolumeWarnings(ctx context.Context, spec swarmnet.TaskSpec) []st
 		return nil // the start fails, too
 	}
 	r, _ := pb.NewImagesClient(conn).CheckVolumes(ctx, req) // an older daemon cannot tell
-	return r.GetWarnings()
+	return slices.Concat(r.GetWarnings(), secondWriters(spec, r.GetWriters()), c.OldDaemonWarnings(ctx, spec))
 }
 
 // PruneVolumes deletes the node's unused volumes whose labels pass, and returns their names. Unless all is set, it

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/internal/writers"
 )
 
 // BindNode is the label in which a deploy records the node that it has chosen for a service's binds.
@@ -27,6 +28,7 @@ const (
 	Tasks     Place = "the containers of a service"
 	Container Place = "a standalone container"
 	Network   Place = "a network"
+	Volume    Place = "a volume"
 )
 
 // Settings returns the labels that stand for fields of a ServiceSpec. The translation of Docker's specs moves them into
@@ -46,9 +48,11 @@ func (p Place) effective() []string {
 	case Service:
 		return []string{swarmnet.LabelDockerSocket, BindNode}
 	case Tasks:
-		return []string{swarmnet.LabelDockerSocket}
+		return []string{swarmnet.LabelDockerSocket, writers.Label}
+	case Volume:
+		return []string{writers.Label}
 	case Container:
-		return []string{serviceLabel, taskLabel}
+		return []string{serviceLabel, taskLabel, writers.Label}
 	}
 	return nil
 }
@@ -70,6 +74,8 @@ func (p Place) warning(label string) string {
 	switch {
 	case !slices.Contains(known, label):
 		return fmt.Sprintf("label %q is unknown and has no effect%s", label, spelling.Hint(label, known))
+	case label == writers.Label:
+		return fmt.Sprintf("label %s has no effect on %s: it is for volumes and containers", label, p)
 	case slices.Contains(Container.effective(), label):
 		return fmt.Sprintf("label %s has no effect on %s: it is for standalone containers", label, p)
 	case p == Service:
@@ -80,9 +86,14 @@ func (p Place) warning(label string) string {
 		label, p)
 }
 
-// OfService returns the warnings for the labels of a service and of its tasks.
+// OfService returns the warnings for the labels of a service, of its tasks and of their volumes.
 func OfService(s swarmnet.ServiceSpec) []string {
 	warnings := slices.Concat(Service.Warnings(s.Labels), Tasks.Warnings(s.Task.Labels))
+	for _, m := range s.Task.Mounts {
+		if m.Volume != nil {
+			warnings = append(warnings, Volume.Warnings(m.Volume.Labels)...)
+		}
+	}
 	for i, text := range warnings {
 		warnings[i] = "service " + s.Name + ": " + text
 	}

@@ -138,7 +138,7 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 	}
 	err = s.createWithCompanions(ctx, svc, req, logins)
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
-		if now.Spec.Task.LocalVolumes() != nil || len(ownlabels.OfService(now.Spec)) > 0 {
+		if now.Spec.Task.HasData() || len(ownlabels.OfService(now.Spec)) > 0 {
 			return serviceNow(s.b.View(), now), nil
 		}
 		return wire.ServiceToProto(now), nil
@@ -156,6 +156,7 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	}
 	m := serviceToProto(v)(svc)
 	m.Status.Warnings = append(homes.In(v).Warnings(&svc), ownlabels.OfService(svc.Spec)...)
+	m.Status.Warnings = append(m.Status.Warnings, homes.WriterWarnings(v, &svc)...)
 	return m
 }
 

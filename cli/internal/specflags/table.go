@@ -275,7 +275,8 @@ func (d *draft) confinementRows() []row {
 		{run: "mount", service: "mount", value: mounts(parse.Mount),
 			complete: begins("type=bind,source=", "type=volume,source=", "type=tmpfs,target="), completeRm: dirs,
 			help: "type=bind|volume|tmpfs[,source=PATH|NAME],target=PATH[,readonly], with Docker's volume-opt, " +
-				"volume-label, volume-nocopy, volume-subpath and bind-propagation; repeatable",
+				"volume-label, volume-nocopy, volume-subpath and bind-propagation; " +
+				"volume-label=swarmnet.exclusive allows only one writer; repeatable",
 			rmHelp: "target PATH of a mount or tmpfs to remove; repeatable"},
 	}
 }

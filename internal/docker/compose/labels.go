@@ -20,6 +20,11 @@ func (b *builder) checkLabels(s *Service) {
 	}
 	b.warnOfLabels(s.At("labels"), ownlabels.Tasks, ofTasks)
 	b.warnOfLabels(s.At("deploy", "labels"), ownlabels.Service, s.Spec.Labels)
+	for _, m := range s.Spec.Task.Mounts {
+		if m.Volume != nil {
+			b.warnOfLabels(s.At("volumes"), ownlabels.Volume, m.Volume.Labels)
+		}
+	}
 }
 
 func (b *builder) warnOfLabels(at Place, on ownlabels.Place, labels map[string]string) {

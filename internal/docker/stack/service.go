@@ -81,10 +81,6 @@ func (p *Plan) checkService(s *service) {
 		p.refuse(s.Place, "its settings have %d KiB, and may have %d: keep large ones in a config",
 			size>>10, limits.MaxServiceSpec>>10)
 	}
-	startsFirst := s.Spec.Update.Order == swarmnet.StartFirst && !s.Spec.KeepAddresses
-	if volumes := s.Spec.Task.WritableVolumes(); startsFirst && len(volumes) > 0 {
-		p.warn(s.At("deploy", "update_config", "order"), "two tasks will write to volume %s at once", volumes[0])
-	}
 	switch {
 	case s.old == nil:
 	case s.old.Spec.Name != s.Spec.Name || Of(s.old.Spec.Labels) != p.stack.Name:

@@ -45,6 +45,9 @@ func (in Input) failing(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 const stuckAfter = 5 * time.Minute
 
 func (in Input) stuck(t *swarmnet.Task) bool {
+	if t.Status.Why().Code == swarmnet.CauseSecondWriter {
+		return false // see awaitsWriter
+	}
 	allowed := stuckAfter
 	if t.Spec.Health != nil {
 		allowed += t.Spec.Health.StartPeriod

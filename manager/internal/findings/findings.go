@@ -98,6 +98,7 @@ func (in Input) All() []Finding {
 		return sorted(append(out, in.noQuorum()))
 	}
 	out = slices.Concat(out, in.commits(out), in.budget(), in.networks(), in.addresses(out), in.volumes())
+	out = append(out, in.secondWriters()...)
 	tasks := in.checkedTasks()
 	for s := range in.View.Services() {
 		out = append(out, in.service(s, tasks)...)

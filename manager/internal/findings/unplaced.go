@@ -32,6 +32,8 @@ func (in Input) unplaced(s swarmnet.Service, status swarmnet.ServiceStatus) (out
 		}
 		switch {
 		case t == nil || !p.Failed:
+		case p.Cause.Code == swarmnet.CauseSecondWriter:
+			causes.add(in.label(t), awaitsWriter(s, p))
 		case t.Status.State < swarmnet.TaskAssigned:
 			found, cure := in.whyPending(s, t)
 			causes.add(in.label(t), o.wrong("placement", found, cure))

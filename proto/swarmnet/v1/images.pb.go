@@ -1160,7 +1160,9 @@ func (x *Volume) GetSize() *VolumeSize {
 type CheckVolumesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A line for each volume whose current data is, or may be, on another node.
-	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// A running task or container of this node that may write to the volume, by the volume's name.
+	Writers       map[string]string `protobuf:"bytes,2,rep,name=writers,proto3" json:"writers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1198,6 +1200,13 @@ func (*CheckVolumesResponse) Descriptor() ([]byte, []int) {
 func (x *CheckVolumesResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *CheckVolumesResponse) GetWriters() map[string]string {
+	if x != nil {
+		return x.Writers
 	}
 	return nil
 }
@@ -1423,9 +1432,13 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x124\n" +
 	"\aoptions\x18\x04 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\x121\n" +
 	"\x06report\x18\x05 \x01(\v2\x19.swarmnet.v1.VolumeReportR\x06report\x12+\n" +
-	"\x04size\x18\x06 \x01(\v2\x17.swarmnet.v1.VolumeSizeR\x04size\"2\n" +
+	"\x04size\x18\x06 \x01(\v2\x17.swarmnet.v1.VolumeSizeR\x04size\"\xb8\x01\n" +
 	"\x14CheckVolumesResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\">\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\x12H\n" +
+	"\awriters\x18\x02 \x03(\v2..swarmnet.v1.CheckVolumesResponse.WritersEntryR\awriters\x1a:\n" +
+	"\fWritersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +
 	"\x12ListVolumesRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\"D\n" +
@@ -1463,7 +1476,7 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
@@ -1488,63 +1501,65 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ListVolumesResponse)(nil),   // 20: swarmnet.v1.ListVolumesResponse
 	(*RemoveVolumeResponse)(nil),  // 21: swarmnet.v1.RemoveVolumeResponse
 	nil,                           // 22: swarmnet.v1.ImageConfig.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
-	(*RegistryLogin)(nil),         // 24: swarmnet.v1.RegistryLogin
-	(PullPolicy)(0),               // 25: swarmnet.v1.PullPolicy
-	(*VolumeOptions)(nil),         // 26: swarmnet.v1.VolumeOptions
-	(*VolumeReport)(nil),          // 27: swarmnet.v1.VolumeReport
-	(*VolumeSize)(nil),            // 28: swarmnet.v1.VolumeSize
-	(*ObjectRef)(nil),             // 29: swarmnet.v1.ObjectRef
-	(*VolumeNames)(nil),           // 30: swarmnet.v1.VolumeNames
+	nil,                           // 23: swarmnet.v1.CheckVolumesResponse.WritersEntry
+	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
+	(*RegistryLogin)(nil),         // 25: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 26: swarmnet.v1.PullPolicy
+	(*VolumeOptions)(nil),         // 27: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 28: swarmnet.v1.VolumeReport
+	(*VolumeSize)(nil),            // 29: swarmnet.v1.VolumeSize
+	(*ObjectRef)(nil),             // 30: swarmnet.v1.ObjectRef
+	(*VolumeNames)(nil),           // 31: swarmnet.v1.VolumeNames
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	23, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	24, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
 	3,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
 	2,  // 2: swarmnet.v1.Image.history:type_name -> swarmnet.v1.BuildStep
-	23, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
+	24, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
 	22, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
-	24, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	25, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	24, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	25, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	26, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	25, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
 	1,  // 8: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
 	1,  // 9: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	23, // 10: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	26, // 11: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	26, // 12: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	27, // 13: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	28, // 14: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
-	17, // 15: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	6,  // 16: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	4,  // 17: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	6,  // 18: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	9,  // 19: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	10, // 20: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	12, // 21: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	14, // 22: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	15, // 23: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	19, // 24: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	29, // 25: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	29, // 26: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	30, // 27: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 28: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	7,  // 29: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 30: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	8,  // 31: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	11, // 32: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	11, // 33: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	13, // 34: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	11, // 35: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	16, // 36: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	20, // 37: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	21, // 38: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	21, // 39: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	18, // 40: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 41: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	29, // [29:42] is the sub-list for method output_type
-	16, // [16:29] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	24, // 10: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	27, // 11: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	27, // 12: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	28, // 13: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	29, // 14: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	23, // 15: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
+	17, // 16: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	6,  // 17: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	4,  // 18: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	6,  // 19: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	9,  // 20: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	10, // 21: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	12, // 22: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	14, // 23: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	15, // 24: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	19, // 25: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	30, // 26: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	30, // 27: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	31, // 28: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 29: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	7,  // 30: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	5,  // 31: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	8,  // 32: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	11, // 33: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	11, // 34: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	13, // 35: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	11, // 36: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	16, // 37: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	20, // 38: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	21, // 39: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	21, // 40: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	18, // 41: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 42: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	30, // [30:43] is the sub-list for method output_type
+	17, // [17:30] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1563,7 +1578,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

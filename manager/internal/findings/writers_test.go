@@ -1,0 +1,88 @@
+package findings
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// writerSpec returns a service with a volume, changed by some words.
+func writerSpec(name, words string) swarmnet.ServiceSpec {
+	s := swarmnet.DefaultServiceSpec()
+	s.Name = name
+	s.Replicas = 1
+	s.Task.Container = &swarmnet.Container{Image: "app"}
+	m := swarmnet.Mount{Type: swarmnet.MountVolume, Source: "data", Target: "/var/lib/postgresql"}
+	for word := range strings.FieldsSeq(words) {
+		switch word {
+		case "n0", "n1", "n2":
+			s.Task.Placement.Constraints = []string{"node.hostname==" + word}
+		case "0", "2":
+			s.Replicas = uint32(word[0] - '0')
+		case "apart":
+			s.Task.Placement.MaxPerNode = 1
+		case "start-first":
+			s.Update.Order = swarmnet.StartFirst
+		case "postgres":
+			s.Task.Container.Image = word
+		case "ro":
+			m.ReadOnly = true
+		case "nfs":
+			m.Volume = &swarmnet.VolumeOptions{Type: "nfs", Device: "server:/data"}
+		case "bind":
+			m.Type = swarmnet.MountBind
+			m.Source = "/srv"
+		default:
+			m.Source = word
+		}
+	}
+	s.Task.Mounts = []swarmnet.Mount{m}
+	return s
+}
+
+func TestSecondWritersGetANote(t *testing.T) {
+	for services, want := range map[string]string{
+		"data":                      "",
+		"data, n1":                  "services s0 and s1 both write to volume data",
+		"data, ro":                  "",
+		"data, 0":                   "",
+		"n0, n1":                    "",
+		"n0 nfs, n1 nfs":            "both write",
+		"bind, bind":                "",
+		"bind postgres 2":           "only one runs at a time",
+		"2":                         "replicas of s0 on the same node",
+		"2 apart":                   "",
+		"2 apart nfs":               "all tasks of s0",
+		"2 d{{.Task.Slot}}":         "",
+		"2 d{{.Task.Slot}}, d2":     "both write to volume d2",
+		"start-first":               "two tasks of s0",
+		"start-first d{{.Task.ID}}": "",
+		"start-first postgres":      "cannot overlap",
+		"nfs postgres":              "its replacement",
+		"postgres n2":               "node n2 is too old",
+	} {
+		in := probed(t, 3, func(int, int) bool { return false })
+		in.apply(t, state.RaiseLevel{Level: swarmnet.DecisionLevel})
+		old := starts(2).(state.OpenSession)
+		old.Description.Containerd = "2"
+		in.apply(t, old)
+		for i, words := range strings.Split(services, ",") {
+			spec := writerSpec(fmt.Sprint("s", i), words)
+			id := swarmnet.ServiceID(swarmnet.DeriveID(spec.Name))
+			in.apply(t, state.CreateService{Service: swarmnet.Service{ID: id, Spec: spec}})
+		}
+		got := ""
+		for _, f := range in.All() {
+			if f.Check == "writers" && f.Verdict == doctor.Note {
+				got += f.Found + "\n"
+			}
+		}
+		if !strings.Contains(got, want) || (want == "" && got != "") {
+			t.Errorf("%s: %q, want %q", services, got, want)
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package homes
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/writers"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+const (
+	// mostWriterNotes limits the notes about one service.
+	mostWriterNotes = 5
+	// comparedSlots is the number of a service's first slots whose volumes are compared, if they have placeholders.
+	comparedSlots = 16
+)
+
+// WriterNote announces a second writer of a volume.
+type WriterNote struct{ Found, Fix string }
+
+// Writers knows which services write to which volumes.
+type Writers struct {
+	s       *state.State
+	byStore map[string][]serviceWrite
+}
+
+// serviceWrite is a write that a task of a service would have.
+type serviceWrite struct {
+	writers.Write
+	service *swarmnet.Service
+}
+
+// WritersIn returns the writers of a state.
+func WritersIn(s *state.State) Writers {
+	all := Writers{s: s, byStore: map[string][]serviceWrite{}}
+	for service := range s.Shared().Services() {
+		if len(service.Spec.Task.Mounts) > 0 && all.Active(service) {
+			for _, w := range serviceWrites(service) {
+				all.byStore[w.Store] = append(all.byStore[w.Store], serviceWrite{w, service})
+			}
+		}
+	}
+	return all
+}
+
+// WriterWarnings returns the Notes of a service for the command that has changed it.
+func WriterWarnings(s *state.State, service *swarmnet.Service) (out []string) {
+	if len(service.Spec.Task.Mounts) == 0 {
+		return nil
+	}
+	for _, note := range WritersIn(s).Notes(service) {
+		out = append(out, note.Found+": "+note.Fix)
+	}
+	return out
+}
+
+// Active reports whether a service has tasks, or will get some. A job that has ended has none.
+func (all Writers) Active(s *swarmnet.Service) bool {
+	if !s.Spec.Mode.IsJob() {
+		return !s.Removing
+	}
+	for t := range all.s.Shared().TasksByService(s.ID) {
+		if t.Wanted() {
+			return true
+		}
+	}
+	return false
+}
+
+// Notes returns the second writers of a service's volumes.
+func (all Writers) Notes(s *swarmnet.Service) (out []WriterNote) {
+	add := func(note WriterNote) {
+		if note.Found != "" && len(out) < mostWriterNotes && !slices.Contains(out, note) {
+			out = append(out, note)
+		}
+	}
+	for _, w := range serviceWrites(s) {
+		add(all.oldNode(s, w))
+		add(all.otherService(s, w))
+		add(all.otherReplica(s, w))
+		add(startFirstNote(s, w))
+		add(unfencedNote(s, w))
+	}
+	return out
+}
+
+func (all Writers) otherService(s *swarmnet.Service, w writers.Write) WriterNote {
+	for _, o := range all.byStore[w.Store] {
+		if o.service.ID == s.ID || !writeSameData(o.Write, w) {
+			continue
+		}
+		if (w.Remote && o.Remote) || all.commonNodes(s, o.service) > 0 {
+			found := fmt.Sprintf("services %s and %s both write to %s", s.Spec.Name, o.service.Spec.Name, w)
+			return writerNote(found, o.Write, w, "give each its own volume, or mount it read-only in one")
+		}
+	}
+	return WriterNote{}
+}
+
+func (all Writers) otherReplica(s *swarmnet.Service, w writers.Write) WriterNote {
+	several := s.Spec.Replicas > 1 && s.Spec.MaxConcurrent != 1
+	if s.Spec.Mode.PerNode() {
+		several = w.Remote && all.commonNodes(s, s) > 1
+	}
+	switch {
+	case !several || !slotWritesTo(s, 1, w) || !slotWritesTo(s, 2, w):
+		return WriterNote{}
+	case w.Remote:
+		found := fmt.Sprintf("all tasks of %s write to %s", s.Spec.Name, w)
+		return writerNote(found, w, w, "run only one, or give each its own directory")
+	case s.Spec.Task.Placement.MaxPerNode == 1:
+		return WriterNote{}
+	}
+	found := fmt.Sprintf("replicas of %s on the same node all write to %s", s.Spec.Name, w)
+	return writerNote(found, w, w, "run only one, or set --replicas-max-per-node 1")
+}
+
+func writerNote(found string, first, second writers.Write, fix string) WriterNote {
+	if reason := first.Excludes(second); reason != "" {
+		return WriterNote{found + "; only one runs at a time, because " + reason, fix}
+	}
+	return WriterNote{found, "unless the programs allow that, " + fix}
+}
+
+func startFirstNote(s *swarmnet.Service, w writers.Write) WriterNote {
+	asked := s.Spec.Update.Order == swarmnet.StartFirst || s.Spec.Rollback.Order == swarmnet.StartFirst
+	possible := !s.Spec.KeepAddresses && len(state.HostPorts(s.Spec.Ports)) == 0
+	if !asked || !possible || !slotWritesTo(s, 1, w) {
+		return WriterNote{}
+	}
+	if reason := w.Excludes(w); reason != "" {
+		found := fmt.Sprintf("start-first cannot overlap the tasks of %s, because %s", s.Spec.Name, reason)
+		return WriterNote{found, "use stop-first"}
+	}
+	return WriterNote{
+		Found: fmt.Sprintf("with start-first, two tasks of %s write to %s at the same time", s.Spec.Name, w),
+		Fix:   "use stop-first, unless the program allows that",
+	}
+}
+
+func unfencedNote(s *swarmnet.Service, w writers.Write) WriterNote {
+	if !w.Remote || w.Excludes(w) == "" || s.Spec.Task.OnNodeLoss() != swarmnet.NodeLossReplace {
+		return WriterNote{}
+	}
+	return WriterNote{
+		Found: fmt.Sprintf("if a node is cut off, a task of %s and its replacement both write to %s", s.Spec.Name, w),
+		Fix:   "set --on-node-loss to fence or wait",
+	}
+}
+
+// oldNode notes a node that would let a second writer start. From writers.Level on, the scheduler avoids it.
+func (all Writers) oldNode(s *swarmnet.Service, w writers.Write) WriterNote {
+	avoided := all.s.Level() >= writers.Level && writers.Declares(s.Spec.Task)
+	if w.Excludes(w) == "" || avoided {
+		return WriterNote{}
+	}
+	fits := s.Spec.Task.Placement.Matcher()
+	for n := range all.s.Shared().Nodes() {
+		if n.Description.FeatureLevel < writers.Level && n.Description.Containerd != "" && fits(*n) {
+			found := fmt.Sprintf("node %s is too old to keep a second writer from %s", n.Name(), w)
+			return WriterNote{found, "upgrade it"}
+		}
+	}
+	return WriterNote{}
+}
+
+// commonNodes counts the nodes that meet the constraints of both services.
+func (all Writers) commonNodes(a, b *swarmnet.Service) (count int) {
+	fitsA := a.Spec.Task.Placement.Matcher()
+	fitsB := b.Spec.Task.Placement.Matcher()
+	for n := range all.s.Shared().Nodes() {
+		if fitsA(*n) && fitsB(*n) {
+			count++
+		}
+	}
+	return count
+}
+
+// writeSameData leaves out most bind mounts, which are often sockets or files that many services share, and volumes
+// in memory.
+func writeSameData(a, b writers.Write) bool {
+	lasting := swarmnet.TaskSpec{Mounts: []swarmnet.Mount{a.Mount, b.Mount}}.WritableVolumes()
+	return a.Excludes(b) != "" || (len(lasting) == 2 && a.Overlaps(b.Place))
+}
+
+// slotWritesTo reports whether a later task of a slot has the data of w.
+func slotWritesTo(s *swarmnet.Service, slot uint32, w writers.Write) bool {
+	later := sampleWrites(s, slot, "later", "here")
+	return slices.ContainsFunc(later, func(o writers.Write) bool { return writeSameData(o, w) })
+}
+
+func serviceWrites(s *swarmnet.Service) (out []writers.Write) {
+	slots := min(s.Spec.Replicas, 1)
+	switch {
+	case s.Spec.Mode.PerNode():
+		slots = 1
+	case s.Spec.Task.HasPlaceholders():
+		slots = min(s.Spec.Replicas, comparedSlots)
+	}
+	for slot := uint32(1); slot <= slots; slot++ {
+		for _, w := range sampleWrites(s, slot, "first", "here") {
+			// A placeholder may give each node its own directory on a server.
+			w.Remote = w.Remote && writers.Overlap([]writers.Write{w}, sampleWrites(s, slot, "first", "there"))
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// sampleWrites returns the writes of a task and a node that exist only as values for placeholders.
+func sampleWrites(s *swarmnet.Service, slot uint32, task, node string) []writers.Write {
+	if len(s.Spec.Task.Mounts) == 0 {
+		return nil
+	}
+	if s.Spec.Mode.PerNode() {
+		slot = 0
+	}
+	t := s.NextTask(slot)
+	t.ID = swarmnet.TaskID(fmt.Sprint(s.ID, task, slot))
+	t.Node = swarmnet.NodeID(node)
+	spec := t.SpecOn(swarmnet.Node{ID: t.Node, Description: swarmnet.NodeDescription{Hostname: node}})
+	writes := writers.Of(spec, writers.Presumed(spec).PostgresDir())
+	for i, w := range writes { // messages must not show these values
+		for _, m := range t.Spec.Mounts {
+			if m.Target == w.Mount.Target {
+				writes[i].Mount = m
+			}
+		}
+	}
+	return writes
+}
