@@ -2,7 +2,12 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // TestContainersExclusiveVolume has a witness, so c.volume fails if two writers have ever overlapped.
@@ -93,4 +98,25 @@ func TestContainersSecondPostgresWaits(t *testing.T) {
 	c.suffer("n2", daemonKilled)()
 	c.sh("n1", "swarmnet service update --force --update-order start-first two_db")
 	commit("two_db.1")
+}
+
+func TestContainersUpgradeStopsNoSecondWriter(t *testing.T) {
+	slowContainers(t)
+	needContainers(t, "flock", "ldd")
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_RELEASE"), Managers: 1, Workers: 1}), t}
+	c.withImage(programImage(t, witnessImage, "exec sleep 1d"), "n2")
+	c.sh("n2", binary+" volume create --label swarmnet.exclusive data 2>&1", "the daemon is too old")
+	c.sh("n1", binary+" service create --name a --replicas 2 --dns 127.0.0.1 --pull never --image "+witnessImage+
+		" -v data:/data --container-label swarmnet.exclusive 2>&1", "may be ignored below feature level 6")
+	before := strings.Fields(c.sh("n2", "swarmnet ps -q"))
+	for _, node := range []string{"n1", "n2"} {
+		c.stopDaemon(node)
+		c.succeeds(c.StartVersion(t.Context(), node, binary))
+	}
+	c.awaitNode("n2", "ready")
+	c.advises("n1", binary+" service scale a=3", "waiting for writer a.")
+	c.sh("n1", binary+" service scale a=2")
+	c.awaitRunning("a", 2)
+	c.sh("n2", "swarmnet ps -q", before[0], before[1])
 }
