@@ -124,3 +124,10 @@ func Recorded(runDir string, id swarmnet.TaskID) bool {
 	_, err := os.Stat(filepath.Join(Config{RunDir: runDir}.tasksDir(), string(id)))
 	return err == nil
 }
+
+func (c Config) volumeDir() string {
+	if c.Workloads.Containers == nil {
+		return ""
+	}
+	return c.Workloads.Containers.Volumes
+}

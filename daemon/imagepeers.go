@@ -33,6 +33,7 @@ func (d *daemon) answerImages(ctx context.Context, q *pb.ImagesQuestion) (*pb.Im
 			m := &pb.ImageCopy{
 				Image: q.GetImages()[i], Digest: c.Root.Digest.String(), MediaType: c.Root.MediaType,
 				RootSize: c.Root.Size, Size: c.Size, Platforms: c.Platforms, LoadedHere: c.LoadedHere,
+				Volumes: &pb.VolumeNames{Names: c.Volumes},
 			}
 			if !c.Loaded.IsZero() {
 				m.Loaded = timestamppb.New(c.Loaded)

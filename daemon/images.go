@@ -110,6 +110,11 @@ func (s imagesServer) ResolveImage(ctx context.Context, req *pb.ImageRequest) (*
 		ref.Digest = out.Digest
 		out.Platforms = s.d.containers.Platforms(ctx, ref, policy)
 	}
+	if req.GetVolumes() && digest != "" && policy != swarmnet.PullNever {
+		if paths, err := s.d.containers.Registries.ImageVolumes(ctx, ref); err == nil {
+			out.Volumes = &pb.VolumeNames{Names: paths}
+		}
+	}
 	return out, imageError(err)
 }
 

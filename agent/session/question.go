@@ -71,7 +71,7 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		a.What, err = &pb.Answer_Capture{Capture: c}, cerr
 	}
 	if q.GetPaths() != nil {
-		a.What, err = &pb.Answer_Paths{Paths: hostpath.Find(q.GetPaths())}, nil
+		a.What, err = &pb.Answer_Paths{Paths: hostpath.Find(q.GetPaths(), s.cfg.VolumeDir)}, nil
 	}
 	if q.GetVolumeSizes() != nil && s.cfg.VolumeSizes != nil {
 		sizes := &pb.VolumeSizes{Sizes: s.cfg.VolumeSizes(ctx, q.GetVolumeSizes().GetNames())}

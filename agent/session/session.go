@@ -61,6 +61,8 @@ type Config struct {
 	VolumeRecord func(swarmnet.VolumeCopy)
 	// VolumeSizes answers the question of that name. It may be nil.
 	VolumeSizes func(ctx context.Context, names []string) map[string]uint64
+	// VolumeDir also has the records of the bind mounts for which this node was chosen. It may be empty.
+	VolumeDir string
 	// CallBack answers the question of that name. It may be nil.
 	CallBack func(context.Context, *pb.CallBackQuestion) error
 	// Images and KeepImage answer the questions of these names. They may be nil.

@@ -1,4 +1,4 @@
-// Package hostpath tells whether this machine has the sources of bind mounts.
+// Package hostpath tells whether this machine has the sources of bind mounts, and whether others share them.
 package hostpath
 
 import (
@@ -6,18 +6,38 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet/internal/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // MaxPaths limits one request, because the response grows with the number of nodes.
 const MaxPaths = 256
 
-// Find answers the question of a manager.
-func Find(req *pb.FindPathsRequest) *pb.NodePaths {
-	return &pb.NodePaths{States: ordered.Map(req.GetPaths(), State)}
+// Find answers the question of a manager. The directory records has the choices of this node.
+func Find(req *pb.FindPathsRequest, records string) *pb.NodePaths {
+	out := &pb.NodePaths{}
+	if req.GetEndTest() {
+		removeTokens(req)
+		return out
+	}
+	for _, path := range req.GetPaths() {
+		if err := prepare(req, path, records); err != nil {
+			return &pb.NodePaths{Error: err.Error()}
+		}
+		out.States = append(out.States, State(path))
+		out.Details = append(out.Details, &pb.PathDetails{Special: isSpecial(path), Chosen: chosen(records, path)})
+	}
+	if req.GetTestSharing() {
+		placeTokens(req, out.Details)
+	}
+	return out
+}
+
+func isSpecial(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir() && !info.Mode().IsRegular()
 }
 
 // State returns the state of a path.
@@ -39,6 +59,10 @@ func isEmpty(dir string) bool {
 		return false
 	}
 	defer f.Close()
-	_, err = f.Readdirnames(1)
-	return errors.Is(err, io.EOF)
+	for {
+		names, err := f.Readdirnames(1)
+		if err != nil || !strings.HasPrefix(names[0], tokenPrefix) {
+			return errors.Is(err, io.EOF)
+		}
+	}
 }

@@ -44,9 +44,9 @@ func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before str
 }
 
 // resolveImage asks the node's daemon, if there is one.
-func (c Client) resolveImage(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy,
+func (c Client) resolveImage(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy, volumes bool,
 ) (*pb.ResolveImageResponse, error) {
-	req := &pb.ImageRequest{Image: ref.String(), Pull: wire.PullPolicyToProto(pull)}
+	req := &pb.ImageRequest{Image: ref.String(), Pull: wire.PullPolicyToProto(pull), Volumes: volumes}
 	if login, ok := executor.LoginOf(ctx, ref.Registry); ok {
 		req.Login = wire.LoginToProto(login)
 	}
@@ -57,4 +57,27 @@ func (c Client) resolveImage(ctx context.Context, ref swarmnet.ImageRef, pull sw
 		return nil, nil
 	}
 	return c.resolveRemotely(ctx, req)
+}
+
+// ImageVolumes returns the paths of an image's VOLUME instructions, or nil if the image cannot be read. It asks the
+// nodes first, and then the registry if that is allowed.
+func (c Client) ImageVolumes(ctx context.Context, of *swarmnet.Container, askRegistry bool) *pb.VolumeNames {
+	ref, err := swarmnet.ParseImage(of.Image)
+	if err != nil {
+		return nil
+	}
+	if conn, err := c.Dial(ctx); err == nil {
+		found, _ := pb.NewRelayClient(conn).FindImage(ctx, &pb.ObjectRef{Ref: ref.String()})
+		for _, image := range found.GetCopies() {
+			if image.GetVolumes() != nil {
+				return image.GetVolumes()
+			}
+		}
+	}
+	if !askRegistry {
+		return nil
+	}
+	login, _ := c.Login(ctx, of) // PinTask reports the error
+	r, _ := c.resolveImage(executor.WithLogin(ctx, login), ref, of.Pull, true)
+	return r.GetVolumes()
 }

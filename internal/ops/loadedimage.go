@@ -26,7 +26,7 @@ func (c Client) ResolveTag(ctx context.Context, ref swarmnet.ImageRef, pull swar
 		was.Digest = ""
 	}
 	return chooseVersion(found, pull, was.Digest, func() (*pb.ResolveImageResponse, error) {
-		r, err := c.resolveImage(ctx, ref, pull)
+		r, err := c.resolveImage(ctx, ref, pull, false)
 		// If the registry fails, the node offers its copy. That may be much older than what the service runs.
 		if before != "" && r.GetDigest() != "" && r.GetWarning() != "" {
 			return nil, errors.New(cmp.Or(r.GetRegistryError(), r.GetWarning()))

@@ -19,5 +19,12 @@ func (Client) resolveRemotely(ctx context.Context, req *pb.ImageRequest) (*pb.Re
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ResolveImageResponse{Digest: ref.Digest, Platforms: containerd.Registries{}.Platforms(ctx, ref)}, nil
+	var registries containerd.Registries
+	out := &pb.ResolveImageResponse{Digest: ref.Digest, Platforms: registries.Platforms(ctx, ref)}
+	if req.GetVolumes() {
+		if paths, err := registries.ImageVolumes(ctx, ref); err == nil {
+			out.Volumes = &pb.VolumeNames{Names: paths}
+		}
+	}
+	return out, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/hostpath"
@@ -39,10 +40,28 @@ func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.F
 	if !ok {
 		return nil, status.Error(codes.Unimplemented, "this manager cannot ask nodes about paths")
 	}
+	nodes := slices.Collect(s.b.View().Nodes())
+	switch {
+	case req.GetNode() != "":
+		nodes = slices.DeleteFunc(nodes, func(n swarmnet.Node) bool { return string(n.ID) != req.GetNode() })
+	case req.GetCreate() || req.GetChoose():
+		return nil, status.Error(codes.InvalidArgument, "paths are created and chosen on one node: name it")
+	}
 	find, done := asker.NodePaths()
 	defer done()
+	req.Time = timestamppb.Now()
+	out := s.askAboutPaths(ctx, find, nodes, req)
+	if req.GetTestSharing() {
+		end := &pb.FindPathsRequest{Paths: req.GetPaths(), Time: req.GetTime(), EndTest: true}
+		s.askAboutPaths(context.WithoutCancel(ctx), find, nodes, end)
+	}
+	return out, nil
+}
+
+func (s *Server) askAboutPaths(ctx context.Context, find PathsFunc, nodes []swarmnet.Node,
+	req *pb.FindPathsRequest) *pb.FindPathsResponse {
 	out := &pb.FindPathsResponse{Nodes: map[string]*pb.NodePaths{}}
-	fanout.Ask(ctx, s.b.View, slices.Collect(s.b.View().Nodes()),
+	fanout.Ask(ctx, s.b.View, nodes,
 		fanout.Limits{Timeout: pathsTimeout, Retry: pathsTimeout},
 		func(ctx context.Context, n swarmnet.Node) (*pb.NodePaths, error) {
 			if n.Status.State == swarmnet.NodeDown {
@@ -56,5 +75,5 @@ func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.F
 			}
 			out.Nodes[string(n.ID)] = found
 		})
-	return out, nil
+	return out
 }

@@ -57,3 +57,21 @@ func (cfg Config) CreateAnonymous(id swarmnet.TaskID, mounts []swarmnet.Mount) e
 	}
 	return nil
 }
+
+// ImageVolumes asks the registry for the paths of an image's VOLUME instructions.
+func (r Registries) ImageVolumes(ctx context.Context, ref swarmnet.ImageRef) ([]string, error) {
+	repo, root, err := r.open(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	t, err := walk(ctx, root, readerOf(repo))
+	return t.volumes(), err
+}
+
+// volumes returns the paths at which a task without mounts gets an unnamed volume.
+func (t tree) volumes() (targets []string) {
+	for _, m := range withImageVolumes(nil, t.config.Config) {
+		targets = append(targets, m.Target)
+	}
+	return targets
+}

@@ -25,6 +25,7 @@ type Copy struct {
 	Root      oci.Descriptor
 	Size      int64
 	Platforms []string
+	Volumes   []string // the paths of its VOLUME instructions
 	// Loaded is zero for an image from a registry. LoadedHere means that it was the last to be loaded under its tag on
 	// its node.
 	Loaded     time.Time
@@ -76,7 +77,7 @@ func (e *Engine) Copies(ctx context.Context, refs []swarmnet.ImageRef) ([][]Copy
 			if s.current || refs[i].Digest != "" || !s.loaded().IsZero() {
 				out[i] = append(out[i], Copy{
 					Root: t.path[0], Size: t.size(), Platforms: platformsOf(ctx, t.path[0], c.read),
-					Loaded: s.loaded(), LoadedHere: s.holdsTag(),
+					Loaded: s.loaded(), LoadedHere: s.holdsTag(), Volumes: t.volumes(),
 				})
 			}
 		})

@@ -33,13 +33,18 @@ func (r Registries) Platforms(ctx context.Context, ref swarmnet.ImageRef) []stri
 	if err != nil {
 		return nil
 	}
-	return platformsOf(ctx, root, func(ctx context.Context, d oci.Descriptor, into any) error {
+	return platformsOf(ctx, root, readerOf(repo))
+}
+
+// readerOf returns a function that decodes a document of a repository.
+func readerOf(repo content.Fetcher) func(context.Context, oci.Descriptor, any) error {
+	return func(ctx context.Context, d oci.Descriptor, into any) error {
 		if d.Size > maxDocument {
 			return errors.ErrUnsupported
 		}
 		data, err := content.FetchAll(ctx, repo, d)
 		return errors.Join(err, json.Unmarshal(data, into))
-	})
+	}
 }
 
 func platformsOf(ctx context.Context, root oci.Descriptor, read func(context.Context, oci.Descriptor, any) error,

@@ -806,7 +806,9 @@ type ImageCopy struct {
 	// Name of the node.
 	NodeName string `protobuf:"bytes,10,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
 	// The node is a manager.
-	Manager       bool `protobuf:"varint,11,opt,name=manager,proto3" json:"manager,omitempty"`
+	Manager bool `protobuf:"varint,11,opt,name=manager,proto3" json:"manager,omitempty"`
+	// Paths that the image declares with VOLUME. Absent: unknown.
+	Volumes       *VolumeNames `protobuf:"bytes,12,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -916,6 +918,13 @@ func (x *ImageCopy) GetManager() bool {
 		return x.Manager
 	}
 	return false
+}
+
+func (x *ImageCopy) GetVolumes() *VolumeNames {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
 }
 
 // BlobRequest names a part of an image.
@@ -1050,7 +1059,7 @@ var File_swarmnet_v1_relay_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\n" +
-	"\x17swarmnet/v1/relay.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\"3\n" +
+	"\x17swarmnet/v1/relay.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/volumes.proto\"3\n" +
 	"\x05Chunk\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"@\n" +
@@ -1103,7 +1112,7 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x06images\x18\x01 \x03(\tR\x06images\"U\n" +
 	"\vImageCopies\x12.\n" +
 	"\x06copies\x18\x01 \x03(\v2\x16.swarmnet.v1.ImageCopyR\x06copies\x12\x16\n" +
-	"\x06silent\x18\x02 \x03(\tR\x06silent\"\xc7\x02\n" +
+	"\x06silent\x18\x02 \x03(\tR\x06silent\"\xfb\x02\n" +
 	"\tImageCopy\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x1d\n" +
@@ -1118,7 +1127,8 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x04node\x18\t \x01(\tR\x04node\x12\x1b\n" +
 	"\tnode_name\x18\n" +
 	" \x01(\tR\bnodeName\x12\x18\n" +
-	"\amanager\x18\v \x01(\bR\amanager\"g\n" +
+	"\amanager\x18\v \x01(\bR\amanager\x122\n" +
+	"\avolumes\x18\f \x01(\v2\x18.swarmnet.v1.VolumeNamesR\avolumes\"g\n" +
 	"\vBlobRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x16\n" +
@@ -1173,7 +1183,8 @@ var file_swarmnet_v1_relay_proto_goTypes = []any{
 	nil,                           // 15: swarmnet.v1.ImportVolumeStart.LabelsEntry
 	(AdminRole)(0),                // 16: swarmnet.v1.AdminRole
 	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*ObjectRef)(nil),             // 18: swarmnet.v1.ObjectRef
+	(*VolumeNames)(nil),           // 18: swarmnet.v1.VolumeNames
+	(*ObjectRef)(nil),             // 19: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_relay_proto_depIdxs = []int32{
 	2,  // 0: swarmnet.v1.LocateResponse.tasks:type_name -> swarmnet.v1.LocatedTask
@@ -1183,32 +1194,33 @@ var file_swarmnet_v1_relay_proto_depIdxs = []int32{
 	15, // 4: swarmnet.v1.ImportVolumeStart.labels:type_name -> swarmnet.v1.ImportVolumeStart.LabelsEntry
 	12, // 5: swarmnet.v1.ImageCopies.copies:type_name -> swarmnet.v1.ImageCopy
 	17, // 6: swarmnet.v1.ImageCopy.loaded:type_name -> google.protobuf.Timestamp
-	12, // 7: swarmnet.v1.KeepImageQuestion.source:type_name -> swarmnet.v1.ImageCopy
-	18, // 8: swarmnet.v1.Relay.Locate:input_type -> swarmnet.v1.ObjectRef
-	0,  // 9: swarmnet.v1.Relay.Connect:input_type -> swarmnet.v1.Chunk
-	0,  // 10: swarmnet.v1.Relay.CallBack:input_type -> swarmnet.v1.Chunk
-	4,  // 11: swarmnet.v1.Relay.MoveVolume:input_type -> swarmnet.v1.MoveVolumeRequest
-	18, // 12: swarmnet.v1.Relay.FindImage:input_type -> swarmnet.v1.ObjectRef
-	13, // 13: swarmnet.v1.Relay.FetchBlob:input_type -> swarmnet.v1.BlobRequest
-	0,  // 14: swarmnet.v1.Transfer.Dial:input_type -> swarmnet.v1.Chunk
-	6,  // 15: swarmnet.v1.Transfer.ExportVolume:input_type -> swarmnet.v1.ExportVolumeRequest
-	7,  // 16: swarmnet.v1.Transfer.ImportVolume:input_type -> swarmnet.v1.VolumePart
-	13, // 17: swarmnet.v1.Transfer.ReadBlob:input_type -> swarmnet.v1.BlobRequest
-	1,  // 18: swarmnet.v1.Relay.Locate:output_type -> swarmnet.v1.LocateResponse
-	0,  // 19: swarmnet.v1.Relay.Connect:output_type -> swarmnet.v1.Chunk
-	0,  // 20: swarmnet.v1.Relay.CallBack:output_type -> swarmnet.v1.Chunk
-	5,  // 21: swarmnet.v1.Relay.MoveVolume:output_type -> swarmnet.v1.MoveVolumeProgress
-	11, // 22: swarmnet.v1.Relay.FindImage:output_type -> swarmnet.v1.ImageCopies
-	0,  // 23: swarmnet.v1.Relay.FetchBlob:output_type -> swarmnet.v1.Chunk
-	0,  // 24: swarmnet.v1.Transfer.Dial:output_type -> swarmnet.v1.Chunk
-	7,  // 25: swarmnet.v1.Transfer.ExportVolume:output_type -> swarmnet.v1.VolumePart
-	9,  // 26: swarmnet.v1.Transfer.ImportVolume:output_type -> swarmnet.v1.ImportVolumeResponse
-	0,  // 27: swarmnet.v1.Transfer.ReadBlob:output_type -> swarmnet.v1.Chunk
-	18, // [18:28] is the sub-list for method output_type
-	8,  // [8:18] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	18, // 7: swarmnet.v1.ImageCopy.volumes:type_name -> swarmnet.v1.VolumeNames
+	12, // 8: swarmnet.v1.KeepImageQuestion.source:type_name -> swarmnet.v1.ImageCopy
+	19, // 9: swarmnet.v1.Relay.Locate:input_type -> swarmnet.v1.ObjectRef
+	0,  // 10: swarmnet.v1.Relay.Connect:input_type -> swarmnet.v1.Chunk
+	0,  // 11: swarmnet.v1.Relay.CallBack:input_type -> swarmnet.v1.Chunk
+	4,  // 12: swarmnet.v1.Relay.MoveVolume:input_type -> swarmnet.v1.MoveVolumeRequest
+	19, // 13: swarmnet.v1.Relay.FindImage:input_type -> swarmnet.v1.ObjectRef
+	13, // 14: swarmnet.v1.Relay.FetchBlob:input_type -> swarmnet.v1.BlobRequest
+	0,  // 15: swarmnet.v1.Transfer.Dial:input_type -> swarmnet.v1.Chunk
+	6,  // 16: swarmnet.v1.Transfer.ExportVolume:input_type -> swarmnet.v1.ExportVolumeRequest
+	7,  // 17: swarmnet.v1.Transfer.ImportVolume:input_type -> swarmnet.v1.VolumePart
+	13, // 18: swarmnet.v1.Transfer.ReadBlob:input_type -> swarmnet.v1.BlobRequest
+	1,  // 19: swarmnet.v1.Relay.Locate:output_type -> swarmnet.v1.LocateResponse
+	0,  // 20: swarmnet.v1.Relay.Connect:output_type -> swarmnet.v1.Chunk
+	0,  // 21: swarmnet.v1.Relay.CallBack:output_type -> swarmnet.v1.Chunk
+	5,  // 22: swarmnet.v1.Relay.MoveVolume:output_type -> swarmnet.v1.MoveVolumeProgress
+	11, // 23: swarmnet.v1.Relay.FindImage:output_type -> swarmnet.v1.ImageCopies
+	0,  // 24: swarmnet.v1.Relay.FetchBlob:output_type -> swarmnet.v1.Chunk
+	0,  // 25: swarmnet.v1.Transfer.Dial:output_type -> swarmnet.v1.Chunk
+	7,  // 26: swarmnet.v1.Transfer.ExportVolume:output_type -> swarmnet.v1.VolumePart
+	9,  // 27: swarmnet.v1.Transfer.ImportVolume:output_type -> swarmnet.v1.ImportVolumeResponse
+	0,  // 28: swarmnet.v1.Transfer.ReadBlob:output_type -> swarmnet.v1.Chunk
+	19, // [19:29] is the sub-list for method output_type
+	9,  // [9:19] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_relay_proto_init() }
@@ -1218,6 +1230,7 @@ func file_swarmnet_v1_relay_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_control_proto_init()
+	file_swarmnet_v1_volumes_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
