@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/internal/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // drainPeriod is the interval between two checks of a drained node. Each check reads all its tasks.
@@ -37,12 +40,14 @@ func (c Client) FollowDrain(ctx context.Context, ref string, wait bool, w Waitin
 		for _, t := range tasks {
 			// A task that has just been stopped for the drain counts, too.
 			ours := !t.Status.State.Terminal() || t.Meta.Updated >= n.GetSpecUpdated()
-			if ours && t.Slot != 0 && t.Spec.Pinned() && !told[t.SlotName()] {
-				told[t.SlotName()] = true
-				note := t.WaitsFor(ref, "its availability is drain")
-				if uses := t.SpecOn(swarmnet.Node{}).LocalVolumes(); uses != nil {
-					note += ", and `swarmnet volume move " + uses[0].Name + " NODE` with its data"
-				}
+			if !ours || t.Slot == 0 || !t.Spec.HasData() || told[t.SlotName()] {
+				continue
+			}
+			told[t.SlotName()] = true
+			// If the service has gone, the task alone decides.
+			m, _ := control.GetService(ctx, &pb.ObjectRef{Ref: string(t.Service)})
+			spec, _ := wire.ServiceSpecFromProto(m.GetSpec())
+			if note := drainNote(t, spec, ref); note != "" {
 				w.Note(note)
 			}
 		}
@@ -64,6 +69,23 @@ func (c Client) FollowDrain(ctx context.Context, ref string, wait bool, w Waitin
 			return ctx.Err()
 		}
 	}
+}
+
+// drainNote says what a drain means for the data of a task, or returns "".
+func drainNote(t swarmnet.Task, service swarmnet.ServiceSpec, node string) string {
+	if loose := binds.Loose(service); loose != nil {
+		return fmt.Sprintf("if %s starts on another node, its data in %s stays behind on %s, "+
+			"unless that is shared storage", t.SlotName(), strings.Join(loose, ", "), node)
+	}
+	bound := binds.Node(service) != "" // its constraint allows no move
+	if !t.Spec.Pinned() && !bound {
+		return ""
+	}
+	note := t.WaitsFor(node, "its availability is drain")
+	if uses := t.SpecOn(swarmnet.Node{}).LocalVolumes(); uses != nil && !bound {
+		note += ", and `swarmnet volume move " + uses[0].Name + " NODE` with its data"
+	}
+	return note
 }
 
 func waitedFor(t swarmnet.Task) bool {

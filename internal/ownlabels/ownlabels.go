@@ -14,6 +14,12 @@ import (
 // BindNode is the label in which a deploy records the node that it has chosen for a service's binds.
 const BindNode = "swarmnet.bind-node"
 
+// SharedBinds is "true" if a service's writable binds are on shared storage, or hold no data.
+const SharedBinds = "swarmnet.shared-binds"
+
+// Compose is "true" if the last deploy of a service had --compose.
+const Compose = "swarmnet.compose"
+
 const (
 	prefix       = "swarmnet."
 	serviceLabel = "swarmnet.service"
@@ -46,7 +52,7 @@ func Flag(label string) string { return "--" + strings.TrimPrefix(label, prefix)
 func (p Place) effective() []string {
 	switch p {
 	case Service:
-		return []string{swarmnet.LabelDockerSocket, BindNode}
+		return []string{swarmnet.LabelDockerSocket, BindNode, SharedBinds, Compose}
 	case Tasks:
 		return []string{swarmnet.LabelDockerSocket, writers.Label}
 	case Volume:

@@ -157,6 +157,7 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	m := serviceToProto(v)(svc)
 	m.Status.Warnings = append(homes.In(v).Warnings(&svc), ownlabels.OfService(svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, homes.WriterWarnings(v, &svc)...)
+	m.Status.Warnings = append(m.Status.Warnings, homes.BindWarnings(v, svc.Spec)...)
 	return m
 }
 

@@ -72,4 +72,7 @@ func (x *tx) inherit(n swarmnet.Node, former swarmnet.NodeID) {
 			put(x, sl)
 		}
 	}
+	if x.s.Level() >= swarmnet.DecisionLevel {
+		x.inheritBinds(n.ID, former)
+	}
 }

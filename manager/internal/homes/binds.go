@@ -1,0 +1,81 @@
+package homes
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
+	"github.com/swarmnet/swarmnet/internal/ownlabels"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// LooseBinds says which data a service would leave behind in a failover, and how to prevent that. found is empty if
+// there is none, or if the service has no other node.
+func LooseBinds(v *state.State, s swarmnet.ServiceSpec) (found, fix string) {
+	sources := binds.Loose(s)
+	if sources == nil {
+		return "", ""
+	}
+	matches := s.Task.Placement.Matcher()
+	nodes := 0
+	for n := range v.Nodes() {
+		if matches(n) {
+			nodes++
+		}
+	}
+	if nodes < 2 {
+		return "", ""
+	}
+	found = fmt.Sprintf("the data in %s stays behind if a task moves to another node", strings.Join(sources, ", "))
+	fix = fmt.Sprintf("`swarmnet service update --on-node-loss wait %s` or a deploy with --compose keeps tasks "+
+		"on their nodes; for shared storage, add the label %s=true", s.Name, ownlabels.SharedBinds)
+	return found, fix
+}
+
+// BindWarnings returns the result of LooseBinds as warnings.
+func BindWarnings(v *state.State, s swarmnet.ServiceSpec) []string {
+	found, fix := LooseBinds(v, s)
+	if found == "" {
+		return nil
+	}
+	return []string{"service " + s.Name + ": " + found + ": " + fix}
+}
+
+// BindGroup returns a service that a deploy keeps on a node, followed by those that share its data there.
+func BindGroup(v *state.State, first swarmnet.Service) []swarmnet.Service {
+	group := []swarmnet.Service{first}
+	added := map[swarmnet.ServiceID]bool{first.ID: true}
+	for i := 0; i < len(group); i++ {
+		own := group[i].Spec.Task
+		for s := range v.Services() {
+			beside := !added[s.ID] && !s.Removing && binds.Node(s.Spec) == binds.Node(first.Spec)
+			if beside && (mountsDataOf(s.Spec.Task, own) || mountsDataOf(own, s.Spec.Task)) {
+				added[s.ID] = true
+				group = append(group, s)
+			}
+		}
+	}
+	return group
+}
+
+func mountsDataOf(t, writer swarmnet.TaskSpec) bool {
+	folder := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountBind && binds.WritesTo(writer, m.Source) }
+	volume := func(u swarmnet.VolumeUse) bool { return slices.Contains(writer.WritableVolumes(), u.Name) }
+	return slices.ContainsFunc(t.Mounts, folder) || slices.ContainsFunc(t.LocalVolumes(), volume)
+}
+
+// BindTargets returns the other nodes that could run a BindGroup now.
+func BindTargets(v *state.State, group []swarmnet.Service) (nodes []swarmnet.Node) {
+	for n := range v.Nodes() {
+		usable := n.Status.State == swarmnet.NodeReady && n.Spec.Availability == swarmnet.AvailabilityActive
+		excludes := func(s swarmnet.Service) bool {
+			return n.ID == binds.Node(s.Spec) || !binds.Moved(s.Spec, n.ID).Task.Placement.Matcher()(n)
+		}
+		if usable && n.Description.Containerd != "" && !slices.ContainsFunc(group, excludes) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,33 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
+)
+
+// inheritBinds gives a host's new id to the services that a deploy has constrained to its former one. This is no
+// update, because a job must not run again, and a rollback must not return to the former id.
+func (x *tx) inheritBinds(node, former swarmnet.NodeID) {
+	moved := func(s *swarmnet.ServiceSpec) *swarmnet.ServiceSpec {
+		if s == nil || binds.Node(*s) != former {
+			return s
+		}
+		return new(binds.Moved(*s, node))
+	}
+	for _, v := range slices.Collect(x.s.Services()) {
+		if binds.Node(v.Spec) != former {
+			continue
+		}
+		v.Previous = moved(v.Previous)
+		v.Replaced = moved(v.Replaced)
+		v.Spec = binds.Moved(v.Spec, node)
+		put(x, v)
+		for _, t := range slices.Collect(x.s.TasksByService(v.ID)) {
+			t.Spec = binds.MovedTask(t.Spec, former, node)
+			t.Spec = shared(t, v)
+			put(x, t)
+		}
+	}
+}
