@@ -38,7 +38,8 @@ A service may not start writing to a volume beside one that the files no longer 
 rename. With --prune, the old service stops first, even with --detach.
 
 A service that binds a relative path, such as ./data, runs on the nodes that have it. If none has
-it, a folder is created on one node, and a small read-only file is sent as a config.
+it, a folder is created on one node, and a small read-only file is sent as a config. With --compose,
+a service stays with the data of any writable bind, and anonymous volumes outlive their tasks.
 
 Like docker stack deploy, but it waits by default, reads .env, and gives a secret or a config whose
 file has changed a new version.`,

@@ -9,20 +9,28 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// Bind is a bind mount of a relative path, which may exist only on the machine with the stack files.
+// Bind is a bind mount whose source may exist on some machines only.
 type Bind struct {
 	Place
 	swarmnet.Mount
 	Local     string // the source as this machine spells it
 	MustExist bool   // create_host_path is false
+	// Relative is set if the source is beside the stack files, and the nodes do not create it by themselves.
+	Relative bool
 }
 
-// binds returns the relative binds of a service, except those for which each node or task has its own source.
-func binds(s *Service) (out []Bind) {
+// binds returns the relative binds of a service, or all for Compose. It leaves out sources with placeholders.
+func (b *builder) binds(s *Service) (out []Bind) {
 	for i, n := range s.node.get("volumes").all() {
 		m, source := s.Spec.Task.Mounts[i], n.get("source")
-		if source != nil && source.relative && !m.CreateSource && !strings.Contains(m.Source, "{{") {
-			out = append(out, Bind{n.Place, m, source.text, n.get("bind", "create_host_path") != nil})
+		if m.Type != swarmnet.MountBind || source == nil || strings.Contains(m.Source, "{{") {
+			continue
+		}
+		bind := Bind{Place: n.Place, Mount: m, Local: source.text}
+		bind.MustExist = n.get("bind", "create_host_path") != nil && !m.CreateSource
+		bind.Relative = source.relative && !m.CreateSource
+		if bind.Relative || b.Compose {
+			out = append(out, bind)
 		}
 	}
 	return out

@@ -74,6 +74,7 @@ func (b *builder) volume(m *mount.Mount, n *node) {
 	driver, driverOpts := declared.get("driver"), declared.get("driver_opts")
 	var external bool
 	if m.Source, external = b.nameOf(m.Source, declared); external {
+		b.externalVolumes[m.Source] = declared.Place
 		if own := cmp.Or(driver, driverOpts, declared.get("labels")); own != nil {
 			b.refuse(own.Place, "an external volume has its settings already: leave this out")
 		}

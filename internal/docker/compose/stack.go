@@ -27,6 +27,10 @@ type Stack struct {
 	Secrets  []Secret  // with the configs; of external ones, those that services use
 	// Inactive has the names of the services that their profiles leave out.
 	Inactive []string
+	// ExternalVolumes has the names of those that services use, with their declarations.
+	ExternalVolumes map[string]Place
+	// Compose is Options.Compose.
+	Compose bool
 }
 
 // Service is a service of a stack.
@@ -60,19 +64,21 @@ type Need struct {
 type builder struct {
 	floats func(netip.Addr) bool
 	*reader
-	root     *node
-	name     string
-	networks map[string]Place // the used ones, by their keys
-	secrets  map[*node]bool   // the used ones
-	jobs     map[*node]bool   // the services whose completion another one awaits
-	aliases  map[*node][]alias
+	root            *node
+	name            string
+	networks        map[string]Place // the used ones, by their keys
+	secrets         map[*node]bool   // the used ones
+	jobs            map[*node]bool   // the services whose completion another one awaits
+	aliases         map[*node][]alias
+	externalVolumes map[string]Place
 }
 
 // Stack returns the objects for a stack with a name. It reads no secrets or configs. The error is of type Problems.
 func (d *Document) Stack(name string) (Stack, error) {
 	b := builder{reader: d.r, root: d.root, name: name, networks: map[string]Place{}, secrets: map[*node]bool{}}
 	b.floats, b.jobs, b.aliases = d.Floats, b.awaited(d.root), b.planAliases()
-	out := Stack{Name: name}
+	b.externalVolumes = map[string]Place{}
+	out := Stack{Name: name, ExternalVolumes: b.externalVolumes, Compose: b.Compose}
 	for _, key := range d.root.get("services").names() {
 		n := d.root.get("services", key)
 		if b.active(n) {

@@ -31,7 +31,7 @@ func (b *builder) translate(s *Service, ports []port) {
 	for i, p := range ports {
 		s.Spec.Ports[i].HostIP = p.addr
 	}
-	s.Binds = binds(s)
+	s.Binds = b.binds(s)
 	b.addAliases(s)
 	b.onNodeNetworks(s)
 	b.beyondDocker(&s.Spec.Task, s.node)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/ordered"
 )
@@ -15,7 +16,9 @@ func firstGroup(all []*bound) (group, rest []*bound) {
 	group, rest = []*bound{all[0]}, all[1:]
 	for i := 0; i < len(group); i++ {
 		s := group[i]
-		tied := func(other *bound) bool { return s.createsFor(other) || other.createsFor(s) || s.sharesVolume(other) }
+		tied := func(other *bound) bool {
+			return s.createsFor(other) || other.createsFor(s) || s.sharesVolume(other) || s.sharesData(other)
+		}
 		group = append(group, only(rest, tied)...)
 		rest = slices.DeleteFunc(rest, tied)
 	}
@@ -26,8 +29,7 @@ func firstGroup(all []*bound) (group, rest []*bound) {
 func (s *bound) createsFor(other *bound) bool {
 	for _, m := range s.create {
 		for _, theirs := range other.Binds {
-			a, b := m.Source+"/", theirs.Source+"/"
-			if strings.HasPrefix(a, b) || strings.HasPrefix(b, a) {
+			if binds.Overlap(m.Source, theirs.Source) {
 				return !other.Spec.Mode.PerNode()
 			}
 		}
@@ -49,12 +51,20 @@ func (s *bound) sharesVolume(other *bound) bool {
 
 // place constrains a group of services to the nodes that suit them all. A new folder needs a single node.
 func (b binder) place(group []*bound) {
-	if !slices.ContainsFunc(group, func(s *bound) bool { return s.cause != nil || len(s.create) > 0 || s.stays() }) {
+	hasData := slices.ContainsFunc(group, b.locatesData)
+	narrowed := func(s *bound) bool { return s.cause != nil || len(s.create) > 0 || s.stays() }
+	if !hasData && !slices.ContainsFunc(group, narrowed) {
 		return
 	}
 	nodes, names := b.nodes, strings.Join(ordered.Map(group, func(s *bound) string { return s.Spec.Name }), ", ")
 	for _, s := range group {
 		nodes = nodes.where(s.nodes.has)
+	}
+	if hasData {
+		nodes = b.withData(nodes, group)
+	}
+	if len(b.refusals) > 0 {
+		return
 	}
 	if len(nodes) == 0 {
 		b.refuse(group[0].At("volumes"), "%s share a folder or a volume, but no node suits them all: "+
@@ -63,6 +73,9 @@ func (b binder) place(group []*bound) {
 	}
 	if slices.ContainsFunc(group, func(s *bound) bool { return len(s.create) > 0 }) {
 		nodes = b.choose(nodes, group)
+	}
+	if hasData {
+		nodes = b.keepWithData(nodes, group)
 	}
 	where := nodes.String()
 	if !slices.ContainsFunc(nodes, takesTasks) {
@@ -91,14 +104,19 @@ func (s *bound) stays() bool {
 // choose returns the node for the new folders of a group. An earlier preference outweighs all later ones.
 func (b binder) choose(nodes nodeSet, group []*bound) nodeSet {
 	for _, s := range group {
-		nodes = nodes.preferring(isHomeOf(s.was))
+		nodes = nodes.preferring(b.homeOf(s.was).has)
 		for _, u := range s.Spec.Task.LocalVolumes() {
 			nodes = nodes.preferring(func(n *ops.Node) bool { return b.volumes[onNode{n.ID, u.Name}] })
 		}
 	}
+	for _, s := range group {
+		for _, m := range slices.Concat(s.others, s.data) {
+			nodes = nodes.preferring(b.is(m.Source, empty, present)).preferring(b.is(m.Source, present))
+		}
+	}
 	nodes = nodes.preferring(takesTasks).preferring(func(n *ops.Node) bool { return n.Description.Containerd != "" })
 	for _, s := range group {
-		for _, m := range s.create {
+		for _, m := range slices.Concat(s.create, s.data) {
 			nodes = nodes.preferring(b.is(path.Dir(m.Source), empty, present))
 		}
 	}
@@ -118,6 +136,9 @@ func (s *bound) constrain(nodes nodeSet) {
 	s.Spec.Labels[labelBindNode] = string(nodes[0].ID)
 	p.Constraints = append(p.Constraints, "node.id=="+string(nodes[0].ID))
 	for _, m := range s.Binds {
+		if slices.Contains(s.data, m) {
+			continue
+		}
 		if old, _ := bindOf(s.was, m.Source); old.CreateSource && isHomeOf(s.was)(nodes[0]) {
 			s.letCreate(m) // or the second deploy would replace the tasks
 		}

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/hostpath"
 	"github.com/swarmnet/swarmnet/internal/ops"
@@ -15,7 +15,7 @@ import (
 )
 
 // A relative bind mount is written for one machine. This file finds the nodes that have its source, and bindplace.go
-// keeps the services on them.
+// keeps the services on them. With --compose, binddata.go decides instead about the binds that hold data.
 
 // labelBindNode has the id of the only node on which a deploy has placed a service because of its binds. It tells the
 // next deploy where the data is, even if that node is down.
@@ -35,9 +35,12 @@ type bound struct {
 	nodes    nodeSet
 	cause    *compose.Bind // the first that has narrowed nodes
 	create   []compose.Bind
+	data     []compose.Bind // see holdsData
+	others   []compose.Bind // neither relative nor data
+	home     nodeSet        // where it has used its data so far
 }
 
-// planBinds rewrites the stack so that each service finds the sources of its relative binds.
+// planBinds rewrites the stack so that each service finds the sources of its binds.
 func (p *Plan) planBinds(ctx context.Context) error {
 	paths := map[string]bool{}
 	for _, s := range p.stack.Services {
@@ -49,6 +52,9 @@ func (p *Plan) planBinds(ctx context.Context) error {
 		return nil
 	}
 	v, err := takeSurvey(ctx, p.client, slices.Sorted(maps.Keys(paths)))
+	if err == nil && p.stack.Compose {
+		err = binder{p, v}.surveyData(ctx)
+	}
 	if err == nil {
 		binder{p, v}.plan()
 	}
@@ -71,7 +77,17 @@ func (b binder) plan() {
 			continue
 		}
 		for _, m := range s.Binds {
-			b.locate(s, m)
+			switch {
+			case b.holdsData(s, m):
+				s.data = append(s.data, m)
+			case m.Relative:
+				b.locate(s, m)
+			default:
+				s.others = append(s.others, m)
+			}
+		}
+		if slices.ContainsFunc(s.data, s.hasUsed) {
+			s.home = b.homeOf(s.was)
 		}
 		all = append(all, s)
 	}
@@ -79,6 +95,9 @@ func (b binder) plan() {
 		var group []*bound
 		group, all = firstGroup(all)
 		b.place(group)
+		for _, s := range group {
+			b.planOthers(s)
+		}
 	}
 }
 
@@ -186,9 +205,6 @@ func (b binder) planFolder(s *bound, m compose.Bind) {
 	old, _ := bindOf(earlier, m.Source)
 	// A folder is only created when the first task starts.
 	pending := old.CreateSource && (earlier.Mode.PerNode() || slices.ContainsFunc(b.nodes, isHomeOf(earlier)))
-	moved := slices.IndexFunc(s.was.Task.Mounts, func(old swarmnet.Mount) bool {
-		return old.Target == m.Target && old.Type == swarmnet.MountBind && old.Source != m.Source
-	})
 	switch {
 	case len(elsewhere) > 0:
 		b.refuse(m.Place, "%s is only on %s, which the constraints exclude: copy it to %s",
@@ -204,10 +220,10 @@ func (b binder) planFolder(s *bound, m compose.Bind) {
 	case deployed && !pending:
 		b.refuse(m.Place, "no node has %s, which %s uses: restore it on one, or create it there to start empty",
 			m.Source, earlier.Name)
-	case moved >= 0:
+	case s.formerSource(m) != "":
 		b.refuse(m.Place, "no node has %s, and the service has used %s: move that, or create the new folder",
-			m.Source, s.was.Task.Mounts[moved].Source)
-	case m.MustExist || namesFile(m.Source) && namesFile(m.Target):
+			m.Source, s.formerSource(m))
+	case !mayCreate(m):
 		b.refuse(m.Place, "no node has %s: create it first", m.Source)
 	case s.Spec.Mode.PerNode():
 		s.letCreate(m)
@@ -217,10 +233,24 @@ func (b binder) planFolder(s *bound, m compose.Bind) {
 	}
 }
 
-// namesFile reports whether a path has an extension like app.yml, and unlike conf.d, .ssh and v1.6.
-func namesFile(p string) bool {
-	ext := path.Ext(strings.TrimPrefix(path.Base(p), "."))
-	return strings.Trim(ext, ".0123456789") != "" && ext != ".d"
+// formerSource returns the source that the deployed service has for the target of a bind, if that is another one.
+func (s *bound) formerSource(m compose.Bind) string {
+	for _, old := range s.was.Task.Mounts {
+		if old.Target == m.Target && old.Type == swarmnet.MountBind && old.Source != m.Source {
+			return old.Source
+		}
+	}
+	return ""
+}
+
+// hasUsed reports whether the deployed service binds the same source.
+func (s *bound) hasUsed(m compose.Bind) bool {
+	_, ok := bindOf(s.was, m.Source)
+	return ok
+}
+
+func mayCreate(m compose.Bind) bool {
+	return m.CreateSource || (!m.MustExist && !binds.NamesFile(m.Mount))
 }
 
 // letCreate makes the node of a task create the source of a bind.

@@ -5,12 +5,15 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
@@ -18,23 +21,41 @@ import (
 )
 
 // surveyOf returns the nodes n1 to n3. The argument with a node's name lists its paths, with a slash after an empty
-// folder, and its volumes. It may also be down, old, drained or gone.
+// folder, and its volumes. It may also be down, old, drained or gone. The arguments nfs, chosen, socket and ran name
+// the nodes that share all paths, were chosen for them in this order, have sockets there, and have run s_a.
 func surveyOf(d *datadriven.TestData, dir string, s compose.Stack) survey {
-	v := survey{paths: map[onNode]pb.PathState{}, volumes: map[onNode]bool{}}
+	v := newSurvey()
 	for _, name := range []string{"n1", "n2", "n3"} {
 		n := &ops.Node{}
 		n.ID, n.Spec.Name, n.Status.State = swarmnet.NodeID(name), name, swarmnet.NodeReady
+		n.Description.FeatureLevel = swarmnet.DecisionLevel
+		position := func(key string) int {
+			arg, _ := d.Arg(key)
+			return slices.Index(arg.Vals, name)
+		}
+		details := &pb.PathDetails{Storage: name, Special: position("socket") >= 0}
+		if position("nfs") >= 0 {
+			details.Storage = "nfs"
+		}
+		if i := position("chosen"); i >= 0 {
+			details.Chosen = &timestamppb.Timestamp{Seconds: int64(i)}
+		}
+		v.ran[onNode{n.ID, "s_a"}] = position("ran") >= 0
 		arg, _ := d.Arg(name)
 		condition := strings.Join(arg.Vals, "")
 		for _, service := range s.Services {
 			for _, m := range service.Binds {
 				if condition != "down" && condition != "old" {
 					v.paths[onNode{n.ID, m.Source}] = missing
+					v.details[onNode{n.ID, m.Source}] = details
 				}
 			}
 		}
 		for _, p := range arg.Vals {
 			at := onNode{n.ID, filepath.Join(dir, p)}
+			if filepath.IsAbs(p) {
+				at.name = filepath.Clean(p)
+			}
 			v.paths[at], v.volumes[onNode{n.ID, p}] = present, true
 			if strings.HasSuffix(p, "/") {
 				v.paths[at] = empty
@@ -54,7 +75,11 @@ func surveyOf(d *datadriven.TestData, dir string, s compose.Stack) survey {
 }
 
 // TestBinds runs a script. "new" deploys services to an empty cluster, and "again" over the last accepted ones.
-func TestBinds(t *testing.T) {
+func TestBinds(t *testing.T) { runBinds(t, "testdata/binds.txt", false) }
+
+func TestBindsWithCompose(t *testing.T) { runBinds(t, "testdata/binddata.txt", true) }
+
+func runBinds(t *testing.T, script string, asCompose bool) {
 	dir, text := t.TempDir(), ""
 	for name, mode := range map[string]os.FileMode{"app.conf": 0o644, "key.pem": 0o600} {
 		path := filepath.Join(dir, name)
@@ -64,7 +89,9 @@ func TestBinds(t *testing.T) {
 	}
 	var deployed objects
 	deploy := func(t *testing.T, d *datadriven.TestData) (p *Plan, changed bool) {
-		_, s, err := composetest.New(dir, text).Read()
+		files := composetest.New(dir, text)
+		files.Options.Compose = asCompose && !d.HasArg("plain")
+		_, s, err := files.Read()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +105,7 @@ func TestBinds(t *testing.T) {
 		}
 		return p, !reflect.DeepEqual(deployed, p.cluster)
 	}
-	datadriven.RunTest(t, "testdata/binds.txt", func(t *testing.T, d *datadriven.TestData) (out string) {
+	datadriven.RunTest(t, script, func(t *testing.T, d *datadriven.TestData) (out string) {
 		if d.Cmd == "new" {
 			deployed = objects{}
 		}
@@ -103,6 +130,9 @@ func TestBinds(t *testing.T) {
 			out += fmt.Sprintf("%s %v mounts=%d creates=%d files=%d\n", s.Spec.Name, task.Placement.Constraints,
 				len(task.Mounts), len(only(task.Mounts, func(m swarmnet.Mount) bool { return m.CreateSource })),
 				len(task.Secrets))
+			if binds.Shared(s.Spec) {
+				out += "  shared\n"
+			}
 		}
 		return strings.ReplaceAll(out, dir, ".")
 	})

@@ -44,6 +44,9 @@ func (p *Plan) Deploy(ctx context.Context, to Progress) error {
 			return explained(s.verb+" "+s.Kind+" "+s.Name, err)
 		}
 	}
+	if err := p.prepareFolders(ctx); err != nil {
+		return err
+	}
 	if err := p.deployServices(ctx, to); err != nil {
 		return err
 	}
@@ -170,6 +173,9 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	changed, err := d.store(ctx, s)
 	if err != nil {
 		return explained("store service "+name, err)
+	}
+	if s.moved {
+		s.followFolder(ctx, d.client)
 	}
 	reported := ownlabels.OfService(s.Spec) // by the reader of the files
 	for _, warning := range changed.GetStatus().GetWarnings() {

@@ -34,12 +34,15 @@ type Plan struct {
 
 	client   ops.Client
 	stack    compose.Stack
+	written  []compose.Service // as in the files, while stack has what the plan adds
 	options  Options
 	cluster  objects
 	refusals compose.Problems
 
 	networks []compose.Network // to create
 	growing  []growth
+	folders  []folder
+	moved    []string   // the services that follow a folder to another node
 	secrets  []secret   // to store
 	services []*service // all of the files
 	surplus  objects    // to remove
@@ -64,7 +67,7 @@ type secret struct {
 // is of type compose.Problems. The plan is never nil.
 func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *Plan, err error) {
 	p = &Plan{
-		client: c, stack: s, options: o,
+		client: c, stack: s, written: s.Services, options: o,
 		networkIDs: map[swarmnet.NetworkID]swarmnet.NetworkID{}, versions: map[secretName]swarmnet.SecretID{},
 	}
 	if p.cluster, err = read(ctx, c); err != nil {
@@ -73,7 +76,7 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	if err := checkLevel(ctx, c); err != nil {
 		return p, err
 	}
-	if err := p.planBinds(ctx); err != nil {
+	if err := cmp.Or(p.planBinds(ctx), p.checkExternalVolumes(ctx)); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}
 	p.findSurplus()
@@ -83,6 +86,7 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	}
 	p.checkNames()
 	p.planServices(ctx)
+	p.planCompose(ctx)
 	if err := p.planHandovers(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}

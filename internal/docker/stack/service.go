@@ -22,6 +22,7 @@ type service struct {
 	compose.Service
 	old   *ops.Service // nil if it is new
 	needs []need
+	moved bool // see planMove
 	// handovers must be complete before it is stored.
 	handovers []handover
 }

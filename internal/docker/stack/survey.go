@@ -60,7 +60,9 @@ func takesTasks(n *ops.Node) bool {
 type survey struct {
 	nodes   nodeSet
 	paths   map[onNode]pb.PathState
+	details map[onNode]*pb.PathDetails
 	volumes map[onNode]bool
+	ran     map[onNode]bool // by the service's name: the last task of a slot has started there
 }
 
 type onNode struct {
@@ -73,9 +75,25 @@ func (v survey) is(path string, states ...pb.PathState) func(*ops.Node) bool {
 	return func(n *ops.Node) bool { return slices.Contains(states, v.paths[onNode{n.ID, path}]) }
 }
 
+// about returns what a node has told about a path, or nil.
+func (v survey) about(n *ops.Node, path string) *pb.PathDetails { return v.details[onNode{n.ID, path}] }
+
+// share reports whether two nodes are known to have the same files at a path.
+func (v survey) share(a, b *ops.Node, path string) bool {
+	storage := v.about(a, path).GetStorage()
+	return a == b || (storage != "" && storage == v.about(b, path).GetStorage())
+}
+
+func newSurvey() survey {
+	return survey{
+		paths: map[onNode]pb.PathState{}, details: map[onNode]*pb.PathDetails{},
+		volumes: map[onNode]bool{}, ran: map[onNode]bool{},
+	}
+}
+
 // takeSurvey asks the nodes about paths. They all stay unknown with older managers, and for the read-only role.
 func takeSurvey(ctx context.Context, c ops.Client, paths []string) (survey, error) {
-	v := survey{paths: map[onNode]pb.PathState{}, volumes: map[onNode]bool{}}
+	v := newSurvey()
 	nodes, err := c.Nodes(ctx)
 	if err != nil {
 		return v, err
@@ -87,23 +105,62 @@ func takeSurvey(ctx context.Context, c ops.Client, paths []string) (survey, erro
 	if err != nil {
 		return v, err
 	}
-	control := pb.NewControlClient(conn)
+	volumes, err := ops.ListClusterVolumes(ctx, pb.NewControlClient(conn), "", false)
+	if err != nil && v.hasLevel(swarmnet.VolumeLevel) {
+		return v, err
+	}
+	for _, m := range volumes {
+		v.volumes[onNode{swarmnet.NodeID(m.GetCopy().GetNode()), m.GetCopy().GetReport().GetName()}] = true
+	}
+	return v, v.ask(ctx, c, paths, false)
+}
+
+// hasLevel reports whether all nodes know a feature level.
+func (v survey) hasLevel(level uint32) bool {
+	return !slices.ContainsFunc(v.nodes, func(n *ops.Node) bool { return n.Description.FeatureLevel < level })
+}
+
+// ask adds the answers of the nodes about paths.
+func (v survey) ask(ctx context.Context, c ops.Client, paths []string, testSharing bool) error {
 	for some := range slices.Chunk(paths, hostpath.MaxPaths) {
-		found, err := control.FindPaths(ctx, &pb.FindPathsRequest{Paths: some})
+		found, err := findPaths(ctx, c, &pb.FindPathsRequest{Paths: some, TestSharing: testSharing})
 		if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
-			return v, nil
+			return nil
 		} else if err != nil {
-			return v, err
+			return err
 		}
 		for id, n := range found.GetNodes() {
 			for i := range min(len(some), len(n.GetStates())) {
 				v.paths[onNode{swarmnet.NodeID(id), some[i]}] = n.GetStates()[i]
 			}
+			for i := range min(len(some), len(n.GetDetails())) {
+				v.details[onNode{swarmnet.NodeID(id), some[i]}] = n.GetDetails()[i]
+			}
 		}
 	}
-	volumes, err := ops.ListClusterVolumes(ctx, control, "", false)
-	for _, m := range volumes {
-		v.volumes[onNode{swarmnet.NodeID(m.GetCopy().GetNode()), m.GetCopy().GetReport().GetName()}] = true
+	return nil
+}
+
+func findPaths(ctx context.Context, c ops.Client, req *pb.FindPathsRequest) (*pb.FindPathsResponse, error) {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return v, err
+	return pb.NewControlClient(conn).FindPaths(ctx, req)
+}
+
+// addTasks adds the nodes on which the slots of a service have last started.
+func (v survey) addTasks(ctx context.Context, c ops.Client, s ops.Service) error {
+	tasks, err := c.Tasks(ctx, ops.TaskSource{Service: string(s.ID)})
+	last := map[uint32]swarmnet.Task{}
+	for _, t := range tasks {
+		started := t.Node != "" && t.Status.State >= swarmnet.TaskRunning && t.Status.State != swarmnet.TaskRejected
+		if started && t.Meta.Created > last[t.Slot].Meta.Created {
+			last[t.Slot] = t
+		}
+	}
+	for _, t := range last {
+		v.ran[onNode{t.Node, s.Spec.Name}] = true
+	}
+	return unlessGone(err)
 }

@@ -1,0 +1,122 @@
+package stack
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
+	"github.com/swarmnet/swarmnet/internal/docker/compose"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// With --compose, anonymous volumes get names, so that the managers' rules for named volumes cover them.
+
+// volumeName returns the name of the anonymous volume at a target. It must never change, because it finds the data.
+func volumeName(s swarmnet.ServiceSpec, target string) string {
+	name := fmt.Sprintf("%s_%.4x", s.Name, sha256.Sum256([]byte(target)))
+	if s.Mode.PerNode() {
+		return name
+	}
+	return name + "_{{.Task.Slot}}"
+}
+
+// imageVolumes returns the volumes that each image declares, or nil for one that cannot be read.
+func (p *Plan) imageVolumes(ctx context.Context) map[string]*pb.VolumeNames {
+	containers := map[string]*swarmnet.Container{}
+	for _, s := range p.services {
+		containers[s.Spec.Task.Image()] = s.Spec.Task.Container
+	}
+	var mu sync.Mutex
+	out := map[string]*pb.VolumeNames{}
+	_ = forAll(slices.Collect(maps.Values(containers)), func(c *swarmnet.Container) error {
+		volumes := p.client.ImageVolumes(ctx, c, p.options.Resolve != ResolveNever)
+		mu.Lock()
+		defer mu.Unlock()
+		out[c.Image] = volumes
+		return nil
+	})
+	return out
+}
+
+func covered(mounts []swarmnet.Mount, target string) bool {
+	return slices.ContainsFunc(mounts, func(m swarmnet.Mount) bool { return binds.Within(target, m.Target) })
+}
+
+// nameVolumes names the anonymous volumes of a service and of its image, unless that alone would delete their data.
+func (p *Plan) nameVolumes(s *service, written swarmnet.TaskSpec, image *pb.VolumeNames) {
+	running := s.old != nil && (s.old.Spec.Replicas > 0 || s.Spec.Mode.PerNode())
+	mounts := slices.Clone(s.Spec.Task.Mounts)
+	for _, target := range s.imageTargets(image) {
+		if !covered(mounts, target) {
+			mounts = append(mounts, swarmnet.Mount{Type: swarmnet.MountVolume, Target: target})
+		}
+	}
+	var named, doomed []string
+	for i, m := range mounts {
+		if !m.Unnamed() || (m.Volume != nil && m.Volume.Device != "") {
+			continue
+		}
+		options := swarmnet.VolumeOptions{Labels: map[string]string{compose.LabelStack: p.stack.Name}}
+		if m.Volume != nil {
+			maps.Copy(options.Labels, m.Volume.Labels)
+		}
+		mounts[i].Source = volumeName(s.Spec, m.Target)
+		mounts[i].Volume = &options
+		named = append(named, m.Target)
+		if running && s.endsWithTask(m.Target, image) {
+			doomed = append(doomed, m.Target)
+		}
+	}
+	if image == nil {
+		p.warn(s.At("image"), "cannot read the image, so the data in a VOLUME of it may end with its task: "+
+			"list such paths under volumes, or pull the image on a node before the deploy")
+	}
+	at := s.At("volumes")
+	mayLose := doomed != nil || (running && image == nil)
+	planned := s.Spec
+	kept := mayLose && s.keepTasksIfUnchanged(written)
+	switch {
+	case kept && doomed != nil:
+		p.warn(at, "the data in %s still ends with its task, so the tasks are left as they are: save it with "+
+			"`swarmnet cp`, run `swarmnet service rm %s`, and deploy again", strings.Join(doomed, ", "), s.Spec.Name)
+	case kept && replacesTasks(planned, s.Spec):
+		p.warn(at, "the tasks are left as they are until the image can be read, and may still leave their binds behind")
+	case doomed != nil:
+		p.warn(at, "this update deletes the data in %s with the old tasks: from now on it is kept",
+			strings.Join(doomed, ", "))
+	}
+	if kept {
+		return
+	}
+	s.Spec.Task.Mounts = mounts
+	if named != nil && s.Spec.Update.Order == swarmnet.StartFirst && !s.Spec.KeepAddresses {
+		p.warn(at, "two tasks will write to the volume on %s at once, because updates are start-first", named[0])
+	}
+}
+
+// imageTargets returns the paths of an image's volumes. If they are unknown, those of the last deploy count.
+func (s *service) imageTargets(image *pb.VolumeNames) (targets []string) {
+	if image != nil || s.old == nil {
+		return image.GetNames()
+	}
+	for _, m := range s.old.Spec.Task.Mounts {
+		if m.Source == volumeName(s.Spec, m.Target) {
+			targets = append(targets, m.Target)
+		}
+	}
+	return targets
+}
+
+// endsWithTask reports whether the deployed service has a volume without a name at a target.
+func (s *service) endsWithTask(target string, image *pb.VolumeNames) bool {
+	was := s.old.Spec.Task.Mounts
+	listed := slices.ContainsFunc(was, func(m swarmnet.Mount) bool { return m.Unnamed() && m.Target == target })
+	ofImage := image == nil || slices.Contains(image.GetNames(), target)
+	return listed || (ofImage && !covered(was, target))
+}
