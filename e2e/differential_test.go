@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -56,6 +57,25 @@ func labelTakesEffect(field, was, is string, stages ...string) intention {
 		only:           stages,
 		changesService: true,
 	}
+}
+
+// intendedWithCompose matches the fields by which --compose keeps data, with their values. They are patterns, because
+// generated stacks have the flag, too. A new release removes them.
+var intendedWithCompose = regexp.MustCompile(strings.Join([]string{
+	`^Spec\.Labels\.swarmnet\.(compose|bind-node): was "",`,
+	`^Spec\.Task\.NodeLoss\.Action: was "", is "wait"`,
+	`\.Placement\.Constraints\[\d+\]: was "", is "node\.id==`,
+	`\.Mounts\[.*\]\.Source: was "", is ".*_\{\{\.Task\.Slot\}\}"`,
+	`\.Mounts\[.*\]\.Volume(Options)?\.Labels\.com\.docker\.stack\.namespace: was "",`,
+	`\.Mounts\[.*\]\.VolumeOptions\.DriverConfig\.Name: was "", is "local"`,
+	`^SpecVersion: was "1", is "2"`,
+}, "|"))
+
+// keepsComposeData reports whether d is intendedWithCompose, and of a service that was deployed with that flag.
+func keepsComposeData(d difference, all []difference) bool {
+	service, change, _ := strings.Cut(d.String(), fieldMark)
+	marks := func(o difference) bool { return o.fact == service+fieldMark+"Spec.Labels.swarmnet.compose" }
+	return slices.ContainsFunc(all, marks) && intendedWithCompose.MatchString(change)
 }
 
 // These are the stages at which two versions are compared.
@@ -150,7 +170,9 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 			found = slices.DeleteFunc(found, func(d difference) bool { return d == want.difference })
 		}
 		for _, d := range found {
-			t.Errorf("%s: %s", stage, d)
+			if !keepsComposeData(d, found) {
+				t.Errorf("%s: %s", stage, d)
+			}
 		}
 	}
 	for _, want := range intended {
