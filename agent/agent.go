@@ -152,8 +152,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Flows: p.flows.Answer, CallBack: cfg.CallBack, Images: cfg.Images, KeepImage: cfg.KeepImage,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: a.answerFloating, Journal: cfg.journalFile(), VolumeSizes: a.volumes.sizes, Former: a.volumes.former,
-		VolumeRecord: a.volumes.store,
-		VolumeDir: cfg.volumeDir(),
+		VolumeRecord: a.volumes.store, VolumeDir: cfg.volumeDir(),
 	})
 	a.outbound = outloop.New(p.outbound, a.session.Paths)
 	a.loadResumed()

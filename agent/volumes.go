@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
+	"github.com/swarmnet/swarmnet/internal/hostpath"
 	"github.com/swarmnet/swarmnet/internal/inventory"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -107,8 +110,11 @@ func (v *Volumes) Changed(name string, deleted bool) {
 }
 
 // Replaced reports a volume to the managers at once, after an import. The decisions about it still hold.
-func (v *Volumes) Replaced(name string) {
-	v.inventory.Change(name, func(u *inventory.Use) { u.Replaced = true })
+func (v *Volumes) Replaced(name string, byMove bool) {
+	v.inventory.Change(name, func(u *inventory.Use) {
+		u.Replaced = true
+		u.Moved = byMove
+	})
 }
 
 // store takes a record of the managers, whose decisions the node keeps.
@@ -118,9 +124,18 @@ func (v *Volumes) store(c swarmnet.VolumeCopy) {
 	}
 }
 
-// checkData returns an error if a workload would start without data that one of its volumes has had.
-func (v *Volumes) checkData(t swarmnet.TaskSpec) error {
-	for _, u := range t.LocalVolumes() {
+// checkData returns an error if a workload would start without data that one of its volumes has had, or on a
+// folder that it has left.
+func (v *Volumes) checkData(t swarmnet.Task) error {
+	bound := slices.Contains(t.Spec.Placement.Constraints, binds.Constraint(t.Node))
+	if bound && t.Spec.Pinned() && t.Slot != 0 {
+		for _, source := range binds.Written(t.Spec) {
+			if node := hostpath.LeftFor(v.a.cfg.volumeDir(), source); node != "" {
+				return binds.LeftError(t.SlotName(), source, node)
+			}
+		}
+	}
+	for _, u := range t.Spec.LocalVolumes() {
 		if v.guards.Load() && v.inventory.LacksData(u.Name) {
 			return swarmnet.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing: mount its disk, "+
 				"or run `swarmnet volume forget %[1]s` on a manager to start empty", u.Name)

@@ -151,6 +151,9 @@ func (a *app) importVolume(ctx context.Context, start *pb.ImportVolumeStart, r i
 	if err != nil {
 		return relay.Explain(err)
 	}
+	if result.GetWarning() != "" {
+		a.warn([]string{result.GetWarning()})
+	}
 	if result.GetFormer() != "" {
 		a.note("the former files are now in volume " + result.GetFormer())
 	}

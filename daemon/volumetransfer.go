@@ -115,7 +115,9 @@ func (s transferServer) ImportVolume(stream pb.Transfer_ImportVolumeServer) erro
 	s.d.imports.Store(name, staged)
 	defer s.d.imports.CompareAndDelete(name, staged)
 	_ = stream.SendHeader(metadata.MD{}) // Recv notices a failure
-	if err := receiveVolume(stream, staged); err != nil {
+	warning := ""
+	warn := func(why error) { warning = "some ACLs are left out, such as that of " + why.Error() }
+	if err := receiveVolume(stream, staged, warn); err != nil {
 		return imageError(err)
 	}
 	former, err := s.d.containers.InstallVolume(name, start.GetLabels(), staged, func() error {
@@ -127,8 +129,8 @@ func (s transferServer) ImportVolume(stream pb.Transfer_ImportVolumeServer) erro
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, status.Convert(err).Message())
 	}
-	a.Volumes().Replaced(name)
-	return stream.SendAndClose(&pb.ImportVolumeResponse{Former: former})
+	a.Volumes().Replaced(name, start.GetGeneration() != 0)
+	return stream.SendAndClose(&pb.ImportVolumeResponse{Former: former, Warning: warning})
 }
 
 func (s transferServer) checkImport(a *agent.Agent, start *pb.ImportVolumeStart) error {

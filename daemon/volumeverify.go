@@ -27,7 +27,7 @@ func sendChecksums(stream pb.Transfer_ExportVolumeServer, dir string) error {
 }
 
 // receiveVolume unpacks an archive, and compares the files with the checksums of their source, if it sends some.
-func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string) error {
+func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string, warn func(error)) error {
 	var afterArchive *pb.VolumePart
 	err := volumetar.Unpack(stream.Context(), dir, chunks.Reader(func() (*pb.VolumePart, error) {
 		part, err := stream.Recv()
@@ -36,7 +36,7 @@ func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string) error {
 			err = io.EOF
 		}
 		return part, err
-	}))
+	}), warn)
 	if err != nil || afterArchive == nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/hostpath"
 	"github.com/swarmnet/swarmnet/internal/procs"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
@@ -90,7 +88,8 @@ func (m mover) run(ctx context.Context) error {
 		return err
 	}
 	defer target.Close()
-	err = cmp.Or(m.checkNode(ctx, source, m.from), m.checkNode(ctx, target, m.to), m.checkBinds(ctx))
+	tasks := homes.In(m.m.View()).Movers(m.BeginMove)
+	err = cmp.Or(m.checkNode(ctx, source, m.from), m.checkNode(ctx, target, m.to), m.checkBinds(ctx, tasks))
 	if err != nil {
 		return err
 	}
@@ -112,6 +111,7 @@ func (m mover) run(ctx context.Context) error {
 	}
 	// Below swarmnet.DecisionLevel, a node stores its generation only if it asks for it, or a task brings it.
 	_, _ = pb.NewImagesClient(target).CheckVolumes(ctx, &pb.VolumeNames{Names: m.Volumes})
+	m.chooseFolders(ctx, tasks)
 	names := strings.Join(m.Volumes, " ")
 	m.say("moved to %s; `swarmnet --node %s volume rm %s` deletes the outdated copy", m.to, m.from, names)
 	return nil
@@ -138,32 +138,6 @@ func (m mover) checkNode(ctx context.Context, node grpc.ClientConnInterface, nam
 		}
 	}
 	return err
-}
-
-// checkBinds returns an error if the destination lacks the source of a bind mount, so that a task could not start there.
-func (m mover) checkBinds(ctx context.Context) error {
-	v := m.m.View()
-	to, _ := v.Node(m.To)
-	users := map[string]string{}
-	for _, t := range homes.In(v).Movers(m.BeginMove) {
-		for _, mount := range t.SpecOn(to).Mounts {
-			if mount.Type == swarmnet.MountBind && !mount.CreateSource && mount.DockerAPI == "" {
-				users[mount.Source] = t.SlotName()
-			}
-		}
-	}
-	find, done := m.m.NodePaths()
-	defer done()
-	for paths := range slices.Chunk(slices.Sorted(maps.Keys(users)), hostpath.MaxPaths) {
-		found, err := find(ctx, to, &pb.FindPathsRequest{Paths: paths})
-		if err != nil {
-			return err
-		}
-		if i := slices.Index(found.GetStates(), pb.PathState_PATH_STATE_MISSING); i >= 0 && i < len(paths) {
-			return fmt.Errorf("%s mounts %s, which %s lacks: copy it there first", users[paths[i]], paths[i], m.to)
-		}
-	}
-	return nil
 }
 
 // awaitStop waits until the tasks on the source have ended.

@@ -32,7 +32,7 @@ type Config struct {
 	// Restrict applies the egress policy of a sandbox, before anything else of it. It may be nil.
 	Restrict func(ctx context.Context, s desired.Sandbox) error
 	// CheckData returns an error if a workload must not start, because its data has vanished. It may be nil.
-	CheckData func(swarmnet.TaskSpec) error
+	CheckData func(swarmnet.Task) error
 	// Hears reports whether kernel events of sandboxes are received.
 	Hears func() bool
 	// Lease returns the beginning of a task's lease, as in executor.Spec, or 0. If it is nil, there are no leases.

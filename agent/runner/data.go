@@ -17,7 +17,7 @@ func (r *runner) awaitData(want desired.Task, out task.Output) task.Output {
 	if out.Action != task.Start || r.cfg.CheckData == nil {
 		return out
 	}
-	err := r.cfg.CheckData(want.Spec)
+	err := r.cfg.CheckData(want.Task)
 	if err == nil {
 		return out
 	}

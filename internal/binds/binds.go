@@ -95,3 +95,11 @@ func MovedTask(t swarmnet.TaskSpec, from, to swarmnet.NodeID) swarmnet.TaskSpec 
 	}
 	return t
 }
+
+// LeftError says that restored managers have put a slot on a folder that it had left for another node.
+func LeftError(slot, source, node string) error {
+	c := swarmnet.CauseAwaitsUser.Of(slot)
+	c.Advice = "`swarmnet service release --stop --node " + node + " " + slot + "` returns it there"
+	return c.Errorf("%s waits for a decision (it has left this copy of %s for node %s): %s",
+		slot, source, node, c.Advice)
+}

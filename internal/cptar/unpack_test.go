@@ -104,7 +104,7 @@ func TestHeadersOfDirectoriesDoNotStayInMemory(t *testing.T) {
 	options := &archive.TarOptions{NoLchown: true}
 	for name, unpack := range map[string]func(string, io.Reader) error{
 		"cp":     func(dir string, r io.Reader) error { return Unpack(t.Context(), dir, r, options) },
-		"volume": func(dir string, r io.Reader) error { return volumetar.Unpack(t.Context(), dir, r) },
+		"volume": func(dir string, r io.Reader) error { return volumetar.Unpack(t.Context(), dir, r, nil) },
 	} {
 		r, pipe := io.Pipe()
 		done := make(chan error, 1)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -16,6 +17,9 @@ import (
 
 // A node records that it was chosen for the data of a path. The record outlives the service, the node's id and the
 // folder, so a later deploy finds the current one among several copies, and notices if it is gone.
+
+// leftPrefix begins the record of a path whose services have gone to another node.
+const leftPrefix = "left for "
 
 func recordFile(records, path string) string {
 	return filepath.Join(records, fmt.Sprintf(".bind.%.12x", sha256.Sum256([]byte(path))))
@@ -35,6 +39,9 @@ func prepare(req *pb.FindPathsRequest, path, records string) error {
 		return err
 	}
 	text := req.GetTime().AsTime().Format(time.RFC3339Nano)
+	if req.GetLeftFor() != "" {
+		text = leftPrefix + req.GetLeftFor()
+	}
 	file := recordFile(records, path)
 	own := file + "." + rand.Text() // several requests may choose one path at the same time
 	if err := atomicfile.Write(own, []byte(text), 0o600, atomicfile.SyncFile); err != nil {
@@ -51,4 +58,11 @@ func chosen(records, path string) *timestamppb.Timestamp {
 		return nil
 	}
 	return timestamppb.New(at)
+}
+
+// LeftFor returns the name of the node for which the services of a path have left this one, or "".
+func LeftFor(records, path string) string {
+	text, _ := os.ReadFile(recordFile(records, path))
+	_, node, _ := strings.Cut(string(text), leftPrefix)
+	return node
 }

@@ -27,7 +27,9 @@ func Find(req *pb.FindPathsRequest, records string) *pb.NodePaths {
 			return &pb.NodePaths{Error: err.Error()}
 		}
 		out.States = append(out.States, State(path))
-		out.Details = append(out.Details, &pb.PathDetails{Special: isSpecial(path), Chosen: chosen(records, path)})
+		out.Details = append(out.Details, &pb.PathDetails{
+			Special: isSpecial(path), Chosen: chosen(records, path), LeftFor: LeftFor(records, path),
+		})
 	}
 	if req.GetTestSharing() {
 		placeTokens(req, out.Details)

@@ -133,14 +133,18 @@ func (v *Inventory) step(ctx context.Context) {
 
 func (v *Inventory) save() error {
 	inside, spare := files(v.store)
-	if len(v.ledger.Volumes) == 0 {
+	if len(v.ledger.Volumes)+len(v.ledger.Nodes) == 0 {
 		return errors.Join(os.RemoveAll(inside), os.RemoveAll(spare))
 	}
 	text, err := json.Marshal(v.ledger)
 	if err != nil {
 		return err
 	}
-	err = atomicfile.Write(inside, text, 0o600, atomicfile.SyncFile)
+	if len(v.ledger.Volumes) == 0 { // the host's former ids still matter for its bind mounts
+		err = os.RemoveAll(inside)
+	} else {
+		err = atomicfile.Write(inside, text, 0o600, atomicfile.SyncFile)
+	}
 	if errors.Is(err, fs.ErrNotExist) { // the directory of the volumes is missing
 		err = nil
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -160,4 +161,39 @@ func FuzzLedger(f *testing.F) {
 			t.Errorf("the report is %+v", r)
 		}
 	})
+}
+
+func TestVanishedDataIsALoss(t *testing.T) {
+	for script, lost := range map[string]bool{
+		"mv volumes/data disk":                            true,
+		"mv volumes/data disk; mkdir volumes/data":        true,
+		"mv volumes disk":                                 true,
+		"mv volumes/data disk; ln -s ../old volumes/data": true,
+		"mv volumes/data disk; cp -a disk volumes/data":   false,
+		"rm volumes/data/file":                            false,
+	} {
+		dir := t.TempDir()
+		n := start(t, dir+"/volumes")
+		n.write("../old/file")
+		old := disk{n.store, t.Context()}.Scan("../old").Newest
+		for !n.reports["data"].Written.After(old) {
+			n.mount("db")
+			n.write("data/file")
+			n.mount("")
+			n.step(t.Context())
+		}
+		if out, err := exec.Command("sh", "-ec", "cd "+dir+"; "+script).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", script, err, out)
+		}
+		n = start(t, n.store.Volumes)
+		loss := n.reports["data"].Loss
+		if n.LacksData("data") != lost || (loss != 0) != lost {
+			t.Errorf("after %q, the report is %+v", script, n.reports["data"])
+		}
+		n.Change("data", func(u *Use) { u.Record.Forgotten = loss })
+		n.step(t.Context())
+		if n.LacksData("data") || n.reports["data"].Loss != 0 {
+			t.Errorf("after %q, the loss cannot be forgotten: %+v", script, n.reports["data"])
+		}
+	}
 }

@@ -18,7 +18,8 @@ type Disk interface {
 	// Stamp returns a number that changes with the entries of a volume's top directory. The empty name stands for the
 	// list of volumes. It is cheap, and returns 0 if the directory does not exist.
 	Stamp(name string) int64
-	// Directory returns a number that changes if another directory takes the place of a volume's, or 0 if there is none.
+	// Directory returns a number that changes if another directory takes the place of a volume's, or 0 if there is
+	// none.
 	Directory(name string) uint64
 	Scan(name string) Contents
 }
@@ -60,6 +61,8 @@ type Entry struct {
 	// a look into an old copy does not make it the latest.
 	By    string    `json:",omitzero"`
 	Since time.Time `json:",omitzero"`
+	// Moved is set if a move has brought the data, until the next decision arrives.
+	Moved bool `json:",omitzero"`
 	// Service is the last one that is known to have needed the volume.
 	Service string `json:",omitzero"`
 }

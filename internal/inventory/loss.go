@@ -15,6 +15,10 @@ func (e Entry) told(u Use) Entry {
 		e = Entry{}
 	case u.Replaced || forgotten:
 		e = Entry{Service: e.Service, VolumeReport: swarmnet.VolumeReport{}.WithDecisionsOf(e.VolumeReport)}
+		e.Moved = u.Moved
+	}
+	if max(u.Record.LastDecision(), u.Generation) > e.LastDecision() {
+		e.Moved = false
 	}
 	if u.Record.LastDecision() >= e.LastDecision() {
 		e.VolumeReport = e.WithDecisionsOf(u.Record.VolumeReport)
@@ -26,12 +30,12 @@ func (e Entry) told(u Use) Entry {
 	return e
 }
 
-// LacksData reports whether data of a service has vanished: its directory is missing, or an empty or older one has taken
-// its place. That is how a disk looks that is not mounted. Files that are deleted in their directory do not count,
-// because programs do that.
+// LacksData reports whether data of a service has vanished: its directory is missing, or an empty or older one has
+// taken its place. That is how a disk looks that is not mounted. Files that are deleted in their directory do not
+// count, because programs do that.
 func (e Entry) LacksData(d Disk, name string) bool {
-	ofService := e.Service != "" || e.Generation != 0
-	outdated := e.Left > e.Generation
+	ofService := e.Service != "" || e.Generation != 0 || e.Moved
+	outdated := e.Left > e.Generation && !e.Moved
 	hadData := e.MayHaveData() || e.Loss != 0
 	if !ofService || outdated || !hadData {
 		return false

@@ -20,6 +20,7 @@ type Use struct {
 	Ended    bool
 	Deleted  bool // a directory of its name is a new volume
 	Replaced bool // an import has given it other files
+	Moved    bool // that import is part of a move
 }
 
 // Delete records that a user has deleted the volume.
@@ -97,6 +98,7 @@ func (s *Uses) Take() map[string]Use {
 		if u.Writer != "" && !u.Ended {
 			u.Deleted = false
 			u.Replaced = false
+			u.Moved = false
 			s.uses[name] = u
 		}
 	}

@@ -131,7 +131,6 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{
 		Spec: wire.ServiceSpecToProto(*spec), Login: login, Companions: c.Companions, MoreMayFollow: c.MoreMayFollow,
 	})
-	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(*spec), Login: login})
 	noteOldManagers(ctx, control, *spec, m)
 	return m, c.explainNodeNetwork(ctx, *spec, err)
 }

@@ -45,7 +45,8 @@ var (
 	qualifiedTags   = map[string]uint16{"user": aclUser, "group": aclGroup}
 	permissionBits  = map[rune]uint16{'r': 4, 'w': 2, 'x': 1, '-': 0}
 
-	errACLSyntax = errors.New("expected TAG:NAME:PERMISSIONS")
+	errACLSyntax   = errors.New("expected TAG:NAME:PERMISSIONS")
+	errUnknownName = errors.New("the node lacks this name: create the archive with `tar --xattrs`, which stores IDs")
 )
 
 // encodeACL turns the text of an ACL into its extended attribute. GNU tar ends entries with newlines, and bsdtar
@@ -71,6 +72,21 @@ func encodeACL(text string, h *tar.Header) ([]byte, error) {
 		return cmp.Or(cmp.Compare(a.Tag, b.Tag), cmp.Compare(a.ID, b.ID))
 	})
 	return binary.Append(binary.LittleEndian.AppendUint32(nil, aclVersion), binary.LittleEndian, entries)
+}
+
+// dropUnknownACLs removes the ACLs of a file that name someone whom the node lacks, and says why. GNU tar also extracts
+// such a file without them.
+func dropUnknownACLs(h *tar.Header) (why error) {
+	for name, record := range aclRecords {
+		if h.PAXRecords[record] == "" || h.PAXRecords[untar.XattrPrefix+name] != "" {
+			continue
+		}
+		if _, err := encodeACL(h.PAXRecords[record], h); errors.Is(err, errUnknownName) {
+			delete(h.PAXRecords, record)
+			why = err
+		}
+	}
+	return why
 }
 
 // parseACLEntry reads TAG:[NAME]:PERMISSIONS[:ID].
@@ -120,7 +136,7 @@ func resolveID(tag uint16, name string, h *tar.Header) (uint32, error) {
 	}
 	id, err := strconv.ParseUint(found, 10, 32)
 	if err != nil {
-		return 0, errors.New("the node lacks this name: create the archive with `tar --xattrs`, which stores IDs")
+		return 0, errUnknownName
 	}
 	return uint32(id), nil
 }

@@ -30,8 +30,8 @@ func (r unending) Read(p []byte) (n int, err error) {
 }
 
 // Unpack extracts an archive, which may be compressed with gzip, into a directory that nothing else changes. It reads
-// all of r, and returns when the files are on the disk.
-func Unpack(ctx context.Context, dir string, r io.Reader) error {
+// all of r, and returns when the files are on the disk. warn gets each file that has lost an ACL.
+func Unpack(ctx context.Context, dir string, r io.Reader, warn func(error)) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func Unpack(ctx context.Context, dir string, r io.Reader) error {
 	}
 	u := unpacker{in: untar.NewReader(ctx, unending{r}), tree: untar.Tree{Root: root}, times: untar.NewDirTimes(root)}
 	defer func() { u.dir.Close() }()
-	if err := u.all(); err != nil {
+	if err := u.all(warn); err != nil {
 		return err
 	}
 	if _, err := io.Copy(io.Discard, r); err != nil { // gzip has its checksum at the end
@@ -69,7 +69,7 @@ type unpacker struct {
 	dirPath string   // has no links, so it stays valid: no entry replaces a directory
 }
 
-func (u *unpacker) all() error {
+func (u *unpacker) all(warn func(error)) error {
 	for {
 		e, err := u.in.Next()
 		switch {
@@ -79,6 +79,9 @@ func (u *unpacker) all() error {
 			return errors.New("the input is damaged, or neither a tar archive nor one compressed with gzip")
 		case err != nil:
 			return err
+		}
+		if why := dropUnknownACLs(e.Header); why != nil {
+			warn(untar.About(e.Name, why))
 		}
 		if err := u.entry(e); err != nil {
 			return untar.About(e.Name, err)

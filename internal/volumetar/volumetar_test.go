@@ -62,7 +62,7 @@ func TestCopyEqualsItsSource(t *testing.T) {
 	to, compressed := t.TempDir(), new(bytes.Buffer)
 	z := gzip.NewWriter(compressed)
 	_, err := z.Write(archive)
-	must(t, err, z.Close(), Unpack(t.Context(), to, compressed))
+	must(t, err, z.Close(), Unpack(t.Context(), to, compressed, func(error) {}))
 	describe := func(path string) string {
 		var st syscall.Stat_t
 		must(t, syscall.Lstat(path, &st))
@@ -95,7 +95,7 @@ func TestCopyEqualsItsSource(t *testing.T) {
 func TestTruncatedArchivesAreRefused(t *testing.T) {
 	_, archive := sample(t)
 	for size := 0; size < len(archive); size += 512 {
-		err := Unpack(t.Context(), t.TempDir(), bytes.NewReader(archive[:size]))
+		err := Unpack(t.Context(), t.TempDir(), bytes.NewReader(archive[:size]), func(error) {})
 		if !errors.Is(err, untar.ErrTruncated) {
 			t.Errorf("%d of %d bytes: %v", size, len(archive), err)
 		}
@@ -147,11 +147,24 @@ func FuzzUnpackStaysInside(f *testing.F) {
 		}
 		_ = tw.Close()
 		must(t, os.Mkdir(dir+"/in", 0o700))
-		_ = Unpack(t.Context(), dir+"/in", archive)
+		_ = Unpack(t.Context(), dir+"/in", archive, func(error) {})
 		var st syscall.Stat_t
 		must(t, syscall.Lstat(dir+"/out/file", &st), os.RemoveAll(dir+"/in"))
 		if st.Nlink != 1 || sumOf(t, top) != before {
 			t.Error("the archive has reached outside")
 		}
 	})
+}
+
+func TestUnknownUserInAnACLOnlyWarns(t *testing.T) {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	acl := map[string]string{"SCHILY.acl.access": "user::rw-,user:no-such-user:r--,group::---,mask::r--,other::---"}
+	h := &tar.Header{Name: "f", Mode: 0o640, Uid: os.Getuid(), Gid: os.Getgid(), PAXRecords: acl}
+	var warning error
+	dir := t.TempDir()
+	must(t, w.WriteHeader(h), w.Close(), Unpack(t.Context(), dir, &archive, func(why error) { warning = why }))
+	if _, err := os.Stat(dir + "/f"); err != nil || !errors.Is(warning, errUnknownName) {
+		t.Errorf("the file: %v; the warning: %v", err, warning)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -39,32 +41,71 @@ func (s *Server) releaseBound(ctx context.Context, v *state.State, svc swarmnet.
 		to = targets[0]
 		release.Node = to.ID
 	}
-	if _, _, err := s.write(ctx, release); err != nil {
+	cmds, warnings, err := planRebind(v, release, group)
+	if err != nil {
 		return nil, err
 	}
-	var warnings []string
 	for _, member := range group {
 		warnings = append(warnings, s.chooseFolders(ctx, member.Spec, to)...)
-		if err := s.rebind(ctx, member, to.ID); err != nil {
+	}
+	if len(cmds) > 0 {
+		if _, _, err := s.write(ctx, cmds[0], cmds[1:]...); err != nil {
 			return nil, err
 		}
 	}
+	for _, member := range group {
+		s.recordFolders(ctx, member.Spec, home, to.Name())
+	}
+	if group == nil {
+		s.recordFolders(ctx, svc.Spec, home, "")
+	}
 	out := serviceNow(s.b.View(), svc)
-	out.Status.Warnings = append(out.Status.Warnings, warnings...)
+	out.Status.Warnings = warnings
 	return out, nil
 }
 
-// rebind constrains a service to another node, and releases its slots to there.
-func (s *Server) rebind(ctx context.Context, svc swarmnet.Service, to swarmnet.NodeID) error {
-	var releases []state.Command
-	for slot := range s.b.View().Slots(svc.ID) {
-		if slot.Node != to {
-			releases = append(releases, state.ReleaseSlot{Service: svc.ID, Slot: slot.Number, Node: to, Stop: true})
+// planRebind returns the commands that constrain a group of services to the node of a release, and release all their
+// slots to there. They share one log entry, so that no task starts in between.
+func planRebind(v *state.State, first state.ReleaseSlot, group []swarmnet.Service,
+) (_ []state.Command, says []string, _ error) {
+	d := state.NewDraft(v, time.Now())
+	releases := []state.ReleaseSlot{first}
+	for _, svc := range group {
+		update := state.UpdateService{ID: svc.ID, Spec: binds.Moved(svc.Spec, first.Node)}
+		if err := Rejection(d.Do(update)); err != nil {
+			return nil, nil, err
+		}
+		for slot := range v.Slots(svc.ID) {
+			releases = append(releases, state.ReleaseSlot{
+				Service: svc.ID, Slot: slot.Number, Node: first.Node, Stop: true,
+			})
 		}
 	}
-	update := state.UpdateService{ID: svc.ID, Spec: binds.Moved(svc.Spec, to), Version: svc.Meta.Updated}
-	_, _, err := s.write(ctx, update, releases...)
-	return err
+	for i, asked := range releases {
+		if slot, _ := d.View().Slot(asked.Service, asked.Slot); i > 0 && slot.Node == first.Node {
+			continue
+		}
+		release, lines, err := scheduler.PlanRelease(d.View(), asked)
+		if err != nil {
+			return nil, nil, status.Error(codes.FailedPrecondition, err.Error())
+		}
+		says = append(says, lines...)
+		if release == nil {
+			continue
+		}
+		if err := Rejection(d.Do(release)); err != nil {
+			return nil, nil, err
+		}
+	}
+	return d.Commands(), says, nil
+}
+
+// recordFolders lets a node record that it has the current folders of a service, or that the service has left for
+// another. A node that does not answer keeps its record.
+func (s *Server) recordFolders(ctx context.Context, spec swarmnet.ServiceSpec, node swarmnet.NodeID, leftFor string) {
+	if paths := binds.Written(spec.Task); paths != nil && node != "" {
+		_, _ = s.FindPaths(ctx, &pb.FindPathsRequest{Paths: paths, Node: string(node), Choose: true, LeftFor: leftFor})
+	}
 }
 
 // chooseFolders makes a node's folders the current ones of a service, and creates those that it lacks.

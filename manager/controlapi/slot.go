@@ -25,6 +25,9 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 		return nil, err
 	}
 	asked := state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID, Stop: req.GetStop()}
+	if binds.Node(svc.Spec) != "" {
+		return s.releaseBound(ctx, v, svc, asked)
+	}
 	release, says, err := scheduler.PlanRelease(v, asked)
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
@@ -34,6 +37,7 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 			return nil, err
 		}
 	}
+	s.recordFolders(ctx, svc.Spec, node.ID, "")
 	m := serviceNow(v, svc)
 	m.Status.Warnings = says
 	return m, nil

@@ -88,7 +88,8 @@ func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, compl
 	return cmds
 }
 
-// Records returns the records with decisions that the node has not stored. It returns each once for a change or a report.
+// Records returns the records with decisions that the node has not stored. It returns each once for a change or a
+// report.
 func (f *VolumeFeed) Records(s *state.State) (due []swarmnet.VolumeCopy) {
 	if len(f.stored) == 0 || !s.Decides() {
 		return nil

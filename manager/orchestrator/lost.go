@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -60,6 +61,12 @@ func (s *service) giveUpLost(sl *slot, removed bool) {
 		case swarmnet.NodeLossFence:
 			n := s.node(t.Node)
 			up = s.fenced(t, n.Status.Since)
+		case swarmnet.NodeLossWait:
+			// Its node may have seemed connected when the volume was taken from it.
+			if t.Desired > swarmnet.DesireRunning {
+				s.wait.On(agenda.Volumes)
+				up = up || s.d.View().OnOutdatedCopy(*t)
+			}
 		case swarmnet.NodeLossReplace:
 			// The successor of a task with data or with kept addresses cannot be taken back.
 			up = up || t.Desired > swarmnet.DesireRunning || s.Spec.KeepAddresses ||

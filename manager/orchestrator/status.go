@@ -185,6 +185,9 @@ func (c *convergence) findTaskProblems(updating bool) {
 		switch why := t.Status.Why(); {
 		case why.Code == swarmnet.CauseSecondWriter:
 			c.writerProblem(t, why)
+		case t.Status.State == swarmnet.TaskPreparing && (why.SlotWaits() || why.Code == swarmnet.CauseVolumeLost):
+			why.Advice = swarmnet.Cause{}.OrFrom(t.Status.Message).Advice // its node holds it back, and sends only text
+			c.taskProblem(t, t.Status.Message, why, true)
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
 			held := heldUpdate(&c.Service, why)
 			why.Advice += held

@@ -158,6 +158,7 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 				if k == "nfs" {
 					m.Volume = &swarmnet.VolumeOptions{Type: "nfs", Device: "server:/" + source}
 				}
+				m.Source, m.ReadOnly = strings.CutSuffix(source, ":ro")
 				if k == "bind" {
 					m.Type = swarmnet.MountBind
 				}

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
@@ -28,7 +29,7 @@ func threeNodes(t *rapid.T) *cluster {
 	for line := range strings.SplitSeq("init,node create n1,node create n2,node create n3", ",") {
 		c.do("%s", line)
 	}
-	c.do("raise %d", rapid.IntRange(4, 5).Draw(t, "level"))
+	c.do("raise %d", rapid.IntRange(4, version.FeatureLevel).Draw(t, "level"))
 	return c
 }
 

@@ -58,7 +58,8 @@ func (p *planner) placeWithGroup(t *swarmnet.Task, choices []swarmnet.NodeID) bo
 	return true
 }
 
-// placeEmpty assigns a task that leaves its data. It prefers a node that suits its group, and then one without old data.
+// placeEmpty assigns a task that leaves its data. It prefers a node that suits its group, and then one without old
+// data.
 func (p *planner) placeEmpty(t *swarmnet.Task) bool {
 	nodes, _ := p.finder.GroupNodes(t)
 	suits := p.among(nodes)

@@ -260,9 +260,5 @@ func (p *planner) placeOn(t *swarmnet.Task, id swarmnet.NodeID) {
 		}
 		why = fmt.Errorf("node %s: %w", p.nodes[i].Name(), why)
 	}
-	if c := swarmnet.CauseOf(why); c.Code == swarmnet.CauseVolumeLost {
-		c.Advice = p.finder.LossAdvice(c.Subject, id)
-		why = c.Errorf("%w: %s", why, c.Advice)
-	}
-	p.explain(t, why)
+	p.explain(t, p.withLossAdvice(why, id))
 }

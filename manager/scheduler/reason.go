@@ -24,7 +24,7 @@ func (p *planner) reason(t *swarmnet.Task, g *group) error {
 	}
 	for _, n := range g.match {
 		if why := p.unfitAway(t, g, n); why != nil {
-			count[why.Error()]++
+			count[p.withLossAdvice(why, p.nodes[n].ID).Error()]++
 			codes[string(swarmnet.CauseOf(why).Code)] = true
 		}
 	}
@@ -43,4 +43,14 @@ func (p *planner) reason(t *swarmnet.Task, g *group) error {
 	delete(codes, "")
 	cause := swarmnet.CauseNoNode.Of(strings.Join(slices.Sorted(maps.Keys(codes)), " "))
 	return cause.Errorf("no suitable node (%s)", strings.Join(parts, "; "))
+}
+
+// withLossAdvice adds the way out to the reason why a node is unfit, if it has lost a volume.
+func (p *planner) withLossAdvice(why error, node swarmnet.NodeID) error {
+	c := swarmnet.CauseOf(why)
+	if c.Code != swarmnet.CauseVolumeLost {
+		return why
+	}
+	c.Advice = p.finder.LossAdvice(c.Subject, node)
+	return c.Errorf("%w: %s", why, c.Advice)
 }

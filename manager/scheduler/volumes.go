@@ -20,8 +20,8 @@ func PlanMove(v *state.State, name string, to swarmnet.Node, force bool, now tim
 	return homes.In(v).Move(name, to, force, now)
 }
 
-// PlanRelease completes a release with the decision about its volumes, and returns lines that tell its consequences. The
-// command is nil if nothing is left to do.
+// PlanRelease completes a release with the decision about its volumes, and returns lines that tell its consequences.
+// The command is nil if nothing is left to do.
 func PlanRelease(v *state.State, c state.ReleaseSlot) (state.Command, []string, error) {
 	return homes.In(v).Release(c)
 }

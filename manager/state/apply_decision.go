@@ -101,8 +101,8 @@ func leftAt(v swarmnet.VolumeCopy, generation uint64) swarmnet.VolumeCopy {
 	return withoutLoss(v)
 }
 
-// withoutLoss returns the record of a copy whose data nothing waits for any more. The node clears a Loss of its own when
-// it learns that.
+// withoutLoss returns the record of a copy whose data nothing waits for any more. The node clears a Loss of its own
+// when it learns that.
 func withoutLoss(v swarmnet.VolumeCopy) swarmnet.VolumeCopy {
 	if v.Restored {
 		v.Loss = 0

@@ -91,6 +91,7 @@ func (c EndMove) arrive(x *tx, names []string, to swarmnet.NodeID) {
 	}
 	for _, sl := range x.s.SlotsOnVolumes(c.From, names) {
 		x.carry(sl, to, names)
+		x.rebind(sl.Service, c.From, to)
 	}
 }
 

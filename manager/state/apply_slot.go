@@ -188,8 +188,8 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 	return nil
 }
 
-// release stops a slot's tasks, and places it. Without a node, the scheduler decides at the slot's next task. Until then
-// the slot keeps its volumes, which tell its group.
+// release stops a slot's tasks, and places it. Without a node, the scheduler decides at the slot's next task. Until
+// then the slot keeps its volumes, which tell its group.
 func (c ReleaseSlot) release(x *tx, tasks []swarmnet.Task) {
 	for _, t := range tasks {
 		if t.Wanted() {
@@ -211,7 +211,7 @@ func (c ReleaseSlot) release(x *tx, tasks []swarmnet.Task) {
 		sl.Used = false
 	}
 	sl.Released = true
-	x.putSlot(sl)
+	put(x, sl) // also if it is unchanged, because its revision tells the time of the release
 }
 
 // Rebalancing is the message of a rollout that RebalanceService has begun.

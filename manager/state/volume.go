@@ -82,6 +82,15 @@ func lastDecision(all []*swarmnet.VolumeCopy) (last uint64) {
 // Gone reports whether a copy is lost, or its node was removed.
 func (s *State) Gone(c *swarmnet.VolumeCopy) bool { return c.Lost() || !s.nodes.has(string(c.Node)) }
 
+// OnOutdatedCopy reports whether a decision has put another copy in the place of one that a task uses.
+func (s *State) OnOutdatedCopy(t swarmnet.Task) bool {
+	uses, _ := s.volumesOf(t)
+	return s.Decides() && slices.ContainsFunc(uses, func(u swarmnet.VolumeUse) bool {
+		v, _ := s.Volume(u.Name, t.Node)
+		return u.Tracked && v.Outdated
+	})
+}
+
 // checkLosses returns an error if a node has lost the data of one of a task's volumes.
 func (s *State) checkLosses(t swarmnet.Task, n swarmnet.Node) error {
 	if len(t.Spec.Mounts) == 0 {

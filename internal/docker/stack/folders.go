@@ -72,6 +72,9 @@ func (b binder) planData(s *bound, m compose.Bind, nodes nodeSet) {
 		return
 	}
 	home := nodes[0]
+	if node := b.about(home, m.Source).GetLeftFor(); node != "" && s.hasUsed(m) && isHomeOf(s.was)(home) {
+		b.refuse(m.Place, "%s", binds.LeftError(s.Spec.Name+".1", m.Source, node))
+	}
 	if b.about(home, m.Source) != nil {
 		b.folders = append(b.folders, folder{node: home, path: m.Source, choose: true})
 	}

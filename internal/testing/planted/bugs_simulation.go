@@ -19,7 +19,7 @@ func simulationBugs() []Bug {
 		Why:  "An update waits for ever if a daemon restarts while it pulls the new image.",
 	}, {
 		Name: "data-leaves-its-volume", File: "manager/scheduler/home.go",
-		Old:  "	case t.Spec.Pinned():\n",
+		Old:  "	case !p.finder.FailsOver(t):\n",
 		New:  "	case false:\n",
 		Test: data,
 		Why:  "A drain gives a database an empty volume.",

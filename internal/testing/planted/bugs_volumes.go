@@ -5,7 +5,7 @@ func volumeBugs() []Bug {
 	model := Test{"internal/testing/simulation", "TestVolumesAreSafe/first"}
 	return []Bug{{
 		Name: "volume-not-followed", File: "manager/internal/homes/home.go",
-		Old:  "		case found == nil:\n",
+		Old:  "		case s.optional:\n",
 		New:  "		case true:\n",
 		Test: model,
 		Why:  "A service that is deployed again starts empty on another node.",
@@ -28,6 +28,23 @@ func volumeBugs() []Bug {
 		Test: model,
 		Why:  "The advised release is refused.",
 	}, {
+		Name: "volume-reader-left-behind", File: "manager/state/apply_decision.go",
+		Old:  "		x.stopTasksOn(*c)\n",
+		Test: model,
+		Why:  "After a release, a backup service stays on the old copy.",
+	}, {
+		Name: "volume-decision-not-learned", File: "manager/state/apply_volume.go",
+		Old:  "learned := report",
+		New:  "learned := false && report",
+		Test: model,
+		Why:  "After a restore, a task starts on the copy from before a move or a release.",
+	}, {
+		Name: "volume-loss-unnoticed", File: "internal/inventory/loss.go",
+		Old:  "if !ofService ||",
+		New:  "if true || !ofService ||",
+		Test: model,
+		Why:  "A database starts empty if its disk is not mounted.",
+	}, {
 		Name: "volume-always-reported", File: "internal/inventory/ledger.go",
 		Old:  "was.VolumeReport || u.Ended",
 		New:  "was.VolumeReport || true",
@@ -35,7 +52,7 @@ func volumeBugs() []Bug {
 		Why:  "An idle node keeps sending its volumes.",
 	}, {
 		Name: "move-keeps-its-source-current", File: "manager/state/apply_move.go",
-		Old:  "			source.Outdated = true\n",
+		Old:  "		x.decide(name, to, source.Branch, max(c.Generation, x.s.LastDecision(name)+1))\n",
 		Test: Test{"internal/testing/simulation", "TestMovesAreSafe/first"},
 		Why:  "A task starts on the data from before a move.",
 	}, {

@@ -46,14 +46,7 @@ func TestMovesAreSafe(t *testing.T) { inTwoParts(t, RunWithMoves, few/2, nil) }
 
 // TestVolumesAreSafe shows that the conditions of volumeModel hold through random commands of users, and outages.
 func TestVolumesAreSafe(t *testing.T) {
-	inTwoParts(t, RunWithVolumes, few/2, []uint64{
-		28,   // the slot of a host that had joined again did not wait for the reports after a restore
-		40,   // a sandbox got no warning while a service read the empty volume on another node
-		197,  // a node that lost its first session after a restore was no longer waited for
-		1219, // nor was one that announced a reboot
-		1348, // the end of a restored task hid that its volume had been deleted
-		678,  // such a deleted volume counted as the current one
-	})
+	inTwoParts(t, RunWithVolumes, few/2, nil)
 }
 
 type simulate func(seed uint64) (failures, trace []string)

@@ -51,6 +51,9 @@ func (s *schedule) followAdvice() bool {
 	if err != nil && strings.Contains(message, "cancel it with") { // the cause of the interruption may last
 		err = s.runAdvised(commands[len(commands)-1][1])
 	}
+	if err != nil {
+		s.note("  it is refused: %v", err)
+	}
 	if err != nil && !passingRefusal.MatchString(err.Error()) {
 		s.fail("%s is refused: %v", command, err)
 	}
@@ -69,6 +72,9 @@ func (s *schedule) runAdvised(command string) error {
 	}
 	words := strings.Fields(command)
 	named, _ := s.group.truth().FindNode(words[len(words)-1])
+	if n := s.byID[named.ID]; n == nil || n.id != named.ID { // its host is just joining again
+		return nil
+	}
 	switch words[1] {
 	case "move":
 		return s.move(words[2], s.byID[named.ID], false)

@@ -15,6 +15,8 @@ type volumeModel struct {
 	w      *World
 	count  write
 	byName map[string]*expectation
+	// wasRestored is set after a restore, which may bring a slot back as it was before its first start.
+	wasRestored bool
 }
 
 // write identifies the contents of a directory.
@@ -28,8 +30,6 @@ type dataset struct {
 	ofService bool
 	// split is set if a release may have left some of its services with it. The others have gone on without it.
 	split bool
-	// deleted is set if a command has said so. Its services then start on whatever their node has.
-	deleted bool
 }
 
 // expectation is what users know about one name.
@@ -43,8 +43,9 @@ type expectation struct {
 	releases int
 	// released has the services of the volume at the last of these commands.
 	released []swarmnet.ServiceSpec
-	// apart has the names of the slots that were rightly given no dataset, although there are some.
-	apart map[string]bool
+	// several is set once a slot has rightly got such a volume. Then the name alone no longer tells what a new slot
+	// reads.
+	several bool
 }
 
 type modelSlot struct {
@@ -54,7 +55,7 @@ type modelSlot struct {
 
 func (m *volumeModel) of(name string) *expectation {
 	if m.byName[name] == nil {
-		m.byName[name] = &expectation{seen: map[modelSlot]*dataset{}, apart: map[string]bool{}}
+		m.byName[name] = &expectation{seen: map[modelSlot]*dataset{}}
 	}
 	return m.byName[name]
 }
@@ -74,6 +75,11 @@ func (e *expectation) drop(d *dataset) {
 	e.datasets = slices.DeleteFunc(e.datasets, func(o *dataset) bool { return o == d })
 }
 
+// dropUnused ends the expectation that services get the data that only sandboxes have used.
+func (e *expectation) dropUnused() {
+	e.datasets = slices.DeleteFunc(e.datasets, func(d *dataset) bool { return !d.ofService })
+}
+
 var (
 	saysSeparate = regexp.MustCompile(`(?:cannot share|has a separate|share) volume (\w+)`)
 	saysLeft     = regexp.MustCompile(`the data of volume (\w+) stays`)
@@ -85,6 +91,7 @@ func (m *volumeModel) hears(lines []string) {
 		m.w.note("  it says: %s", line)
 		if words := saysSeparate.FindStringSubmatch(line); words != nil {
 			m.of(words[1]).separate = true
+			m.of(words[1]).dropUnused()
 		}
 		if words := saysLeft.FindStringSubmatch(line); words != nil {
 			m.of(words[1]).releases++
@@ -96,12 +103,7 @@ func (m *volumeModel) hears(lines []string) {
 // deleted records that a command has named the data on a machine as deleted, replaced or forgotten.
 func (m *volumeModel) deleted(n *node, name string) {
 	e := m.of(name)
-	for _, d := range slices.Clone(e.datasets) {
-		if d.on == n {
-			d.deleted = true
-			e.drop(d)
-		}
-	}
+	e.datasets = slices.DeleteFunc(e.datasets, func(d *dataset) bool { return d.on == n })
 }
 
 // pruned is deleted for a command that must spare the data of existing services.
@@ -179,16 +181,24 @@ func (m *volumeModel) reads(t swarmnet.Task, n *node, name string) {
 		expected = []*dataset{e.seen[slot]}
 	}
 	got := e.ending(n.volumes.dirs[name].content)
+	mayBeOwn := (isNew || m.wasRestored) && e.separate && m.mayHaveOwn(t, expected)
+	if got != nil && got.on != n && (e.releases > 0 || mayBeOwn) { // an equal copy, which goes its own way from now on
+		got = nil
+	}
+	mayPart := e.releases > 0 && m.mayStay(name, n)
+	if got == nil && (mayPart || mayBeOwn) {
+		e.several = true
+	}
 	switch {
 	case len(expected) == 0 || slices.Contains(expected, got):
-	case isNew && e.separate && m.mayHaveOwn(t, expected):
-	case e.apart[t.SlotName()] || !slices.ContainsFunc(expected, isWhole):
-	case e.seen[slot] != nil && e.seen[slot].deleted && e.seen[slot].on == n:
+	case isNew && e.several && e.releases == 0, !slices.ContainsFunc(expected, isWhole):
+	case mayBeOwn:
+		e.several = true
 	case m.failsOver(name):
-		m.leave(name, n, expected)
+		m.leave(name, expected)
 	case e.releases > 0:
 		e.releases--
-		m.leave(name, n, expected)
+		m.leave(name, expected)
 	default:
 		m.w.fail("%s reads write %d of %s on %s, but the last one is %d on %s",
 			t.SlotName(), n.volumes.dirs[name].content, name, n.name, expected[0].last, expected[0].on.name)
@@ -198,23 +208,35 @@ func (m *volumeModel) reads(t swarmnet.Task, n *node, name string) {
 		got.ofService = got.ofService || !t.Standalone()
 	}
 	e.seen[slot] = got
-	e.apart[t.SlotName()] = got == nil && len(e.datasets) > 0
 }
 
 func isWhole(d *dataset) bool { return !d.split }
 
-// leave drops datasets after a start without them, unless a service's constraints keep it from following.
-func (m *volumeModel) leave(name string, to *node, left []*dataset) {
-	e := m.of(name)
-	stays := false
-	for _, spec := range append(m.sharing(name), e.released...) {
-		stays = stays || (!spec.Mode.IsJob() && !allows(spec.Task, to))
-	}
-	e.separate = e.separate || stays
+// leave drops datasets after a start without them, unless some services may still use them.
+func (m *volumeModel) leave(name string, left []*dataset) {
 	for _, d := range slices.Clone(left) {
 		d.split = true
-		if !stays && len(left) == 1 {
-			e.drop(d)
+		if !m.of(name).several {
+			m.of(name).drop(d)
+		}
+	}
+}
+
+// mayStay reports whether constraints keep a service of a volume from following a release to a machine.
+func (m *volumeModel) mayStay(name string, to *node) bool {
+	return slices.ContainsFunc(append(m.sharing(name), m.of(name).released...), func(s swarmnet.ServiceSpec) bool {
+		return !s.Mode.IsJob() && !allows(s.Task, to)
+	})
+}
+
+// restored records a restore, which says that services have their earlier settings again. So it brings back services
+// that have never known the data of a sandbox, or had another of several volumes.
+func (m *volumeModel) restored() {
+	m.wasRestored = true
+	for _, e := range m.byName {
+		e.dropUnused()
+		if e.several {
+			clear(e.seen)
 		}
 	}
 }
@@ -241,7 +263,8 @@ func allows(t swarmnet.TaskSpec, n *node) bool {
 // mayHaveOwn reports whether a task is a replica, or cannot run where the data is.
 func (m *volumeModel) mayHaveOwn(t swarmnet.Task, others []*dataset) bool {
 	v, _ := m.w.group.truth().Service(t.Service)
-	return v.Spec.Replicas > 1 || !slices.ContainsFunc(others, func(d *dataset) bool { return allows(t.Spec, d.on) })
+	reaches := slices.ContainsFunc(others, func(d *dataset) bool { return allows(t.Spec, d.on) })
+	return v.Spec.Replicas > 1 || (t.Spec.Placement.Constraints != nil && !reaches)
 }
 
 // failsOver reports whether the services of a volume have asked to start without it.
@@ -255,11 +278,11 @@ func (m *volumeModel) writes(t swarmnet.Task, n *node, name string) write {
 	m.count++
 	e := m.of(name)
 	d := e.ending(n.volumes.dirs[name].content)
-	if d == nil && m.wanted(t) && sharesName(t, name) && n.loads[t.ID] == nil { // it has just passed its read
+	hasJustRead := m.wanted(t) && sharesName(t, name) && n.loads[t.ID] == nil
+	if (d == nil || d.on != n) && hasJustRead {
 		d = &dataset{on: n, ofService: !t.Standalone()}
 		e.datasets = append(e.datasets, d)
 		e.seen[modelSlot{t.Service, t.Slot}] = d
-		delete(e.apart, t.SlotName())
 	}
 	if d != nil && d.on == n {
 		d.last = m.count

@@ -10,8 +10,8 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// move does the steps of `volume move`, and returns the managers' refusal. If faulty is set, it may fail after any step,
-// or its manager may vanish.
+// move does the steps of `volume move`, and returns the managers' refusal. If faulty is set, it may fail after any
+// step, or its manager may vanish.
 func (s *schedule) move(name string, to *node, faulty bool) error {
 	truth := s.group.truth()
 	target, _ := truth.Node(to.id)
@@ -33,7 +33,7 @@ func (s *schedule) move(name string, to *node, faulty bool) error {
 		copied = copied && exists && goesOn() && !from.mounts(name) && !to.mounts(name)
 		if copied {
 			s.note("%s is copied", name)
-			s.install(to, name, source.content)
+			s.install(to, name, source.content, true)
 		}
 	}
 	end := state.EndMove{From: begin.From, Generation: begin.Generation, Arrived: copied && goesOn()}
@@ -47,9 +47,12 @@ func (s *schedule) move(name string, to *node, faulty bool) error {
 }
 
 // install is the end of an import.
-func (s *schedule) install(n *node, name string, content write) {
+func (s *schedule) install(n *node, name string, content write, byMove bool) {
 	n.volumes.create(name, content, n.clock())
-	n.daemon.uses.Change(name, func(u *inventory.Use) { u.Replaced = true })
+	n.daemon.uses.Change(name, func(u *inventory.Use) {
+		u.Replaced = true
+		u.Moved = byMove
+	})
 	n.daemon.stepVolumes()
 	s.run(s.between(0, time.Second/10))
 }

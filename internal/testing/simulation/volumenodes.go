@@ -83,7 +83,7 @@ func (s *schedule) importBackup(n *node) {
 		s.note("import %s on %s", name, n.name)
 		s.model.deleted(n, name)
 		delete(n.volumes.unmounted, name)
-		s.install(n, name, -1)
+		s.install(n, name, -1, false)
 	}
 }
 

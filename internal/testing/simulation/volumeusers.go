@@ -86,6 +86,7 @@ func (s *schedule) someService() swarmnet.ServiceSpec {
 	spec.Name = kind + "-" + volume
 	spec.Update.Monitor = time.Second
 	spec.Update.FailureAction = swarmnet.FailureContinue
+	spec.Rollback = spec.Update
 	t := &spec.Task
 	t.Container = &swarmnet.Container{Image: "x"}
 	t.StopGracePeriod = 5 * time.Second
@@ -121,7 +122,11 @@ func (s *schedule) someService() swarmnet.ServiceSpec {
 func (s *schedule) deploy(count int) {
 	var specs []swarmnet.ServiceSpec
 	for range count {
-		specs = append(specs, s.someService())
+		spec := s.someService()
+		_, taken := s.group.truth().ServiceByName(spec.Name)
+		if !taken && !slices.ContainsFunc(specs, func(o swarmnet.ServiceSpec) bool { return o.Name == spec.Name }) {
+			specs = append(specs, spec)
+		}
 	}
 	byDocker := s.rnd.IntN(2) == 0
 	for i, spec := range specs {
@@ -154,7 +159,8 @@ func (s *schedule) succeeds(answer *pb.Service, err error) {
 
 // edit changes a service with one of the commands for that.
 func (s *schedule) edit(n *node) {
-	all := slices.DeleteFunc(slices.Collect(s.group.truth().Services()), func(v swarmnet.Service) bool { return v.Removing })
+	removing := func(v swarmnet.Service) bool { return v.Removing }
+	all := slices.DeleteFunc(slices.Collect(s.group.truth().Services()), removing)
 	if len(all) == 0 || s.group.leader == nil {
 		return
 	}
@@ -193,12 +199,14 @@ func (s *schedule) edit(n *node) {
 		v.Spec.Task.ForceUpdate++
 		v.Spec.Task.Placement.Constraints = nil
 	}
-	s.succeeds(api.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}))
+	req := &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}
+	s.succeeds(api.UpdateService(ctx, req))
 }
 
 // restoreAndRejoin restores a backup, and lets the hosts that it does not know join again.
 func (s *schedule) restoreAndRejoin(backup *state.State) {
 	s.restore(backup)
+	s.model.restored()
 	for _, n := range s.nodes {
 		if _, known := backup.Node(n.id); !known {
 			s.rejoin(n)

@@ -30,7 +30,8 @@ var (
 	executors = area{"executors", "agent/executor internal/cptar tools/containerd"}
 	volumes   = area{"volumes", `volume.go slot.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
 		manager/state/*slot*.go manager/internal/homes internal/inventory internal/volumetar agent/lease.go
-		agent/internal/resume agent/runner agent/task internal/untar internal/writers`}
+		agent/internal/resume agent/runner agent/task internal/untar internal/writers internal/binds internal/hostpath
+		manager/state/apply_decision.go manager/state/apply_move.go manager/movebinds.go`}
 	planners   = area{"planners", "manager/orchestrator manager/scheduler manager/allocator manager/planner"}
 	engines    = area{"Docker's side", "internal/docker engine internal/netavark internal/adoption examples"}
 	reader     = area{"the Compose reader", "internal/docker/compose internal/testing/composetest internal/textfile"}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -28,6 +29,8 @@ func (f Finder) describe(all copies) string {
 	for _, c := range byAge(all)[:min(len(all), most)] {
 		text := f.Name(c.Node)
 		switch {
+		case c.Lost():
+			text += ", missing"
 		case c.Writing:
 			text += ", in use"
 		case !c.HasData:
@@ -124,8 +127,8 @@ func (f Finder) LossAdvice(name string, node swarmnet.NodeID) string {
 	return fmt.Sprintf("%s; or `swarmnet volume forget %s %s` lets it start empty", cure, name, f.Name(node))
 }
 
-// advice names the commands that end a wait, with one that keeps the data first. If there is such a command, it does not
-// name one that takes the data from other writers.
+// advice names the commands that end a wait, with one that keeps the data first. If there is such a command, it does
+// not name one that takes the data from other writers.
 func (k seeker) advice(h Home) string {
 	node := k.alternative(h.Node)
 	if i := slices.IndexFunc(h.Choices, k.allows); h.Undecided != "" && i >= 0 {
@@ -143,6 +146,9 @@ func (k seeker) advice(h Home) string {
 
 // constraintAdvice returns the beginning of an advice, if constraints are in the way of a move or of a release.
 func (k seeker) constraintAdvice(h Home) string {
+	if binds.Node(k.service.Spec) != "" { // a release changes that constraint
+		return ""
+	}
 	nodes := k.suiting(k.allNodes(), k.Spec)
 	if len(k.Spec.Placement.Constraints) > 0 && slices.Equal(nodes, []swarmnet.NodeID{h.Node}) {
 		return "once its constraints allow another node, "
@@ -159,9 +165,13 @@ func (k seeker) constraintAdvice(h Home) string {
 
 // moveAdvice returns the first of the moves that bring all volumes of the task to a node that suits it, or "".
 func (k seeker) moveAdvice(h Home) string {
+	if binds.Node(k.service.Spec) != "" { // its user must copy folders first
+		return ""
+	}
 	var data copies
 	for _, s := range k.sources() {
-		if s.rivals != nil || (s.data != nil && !k.isReady(s.data.Node)) {
+		unavailable := s.data != nil && (s.data.Lost() || !k.isReady(s.data.Node))
+		if s.rivals != nil || unavailable {
 			return ""
 		}
 		if s.data != nil {

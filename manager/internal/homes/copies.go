@@ -95,6 +95,16 @@ func (f Finder) spreader(name string) *swarmnet.Service {
 	return nil
 }
 
+// hasFollower reports whether a service that does not spread its volumes mounts this name.
+func (f Finder) hasFollower(name string) bool {
+	for s := range f.s.Shared().ServicesByVolume(name) {
+		if !s.Spec.SpreadsVolumes() {
+			return true
+		}
+	}
+	return false
+}
+
 // writtenOnEachNode reports whether a service writes to several copies, whose file times then say nothing.
 func (f Finder) writtenOnEachNode(name string) bool {
 	for s := range f.s.Shared().ServicesByVolume(name) {

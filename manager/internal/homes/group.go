@@ -37,7 +37,7 @@ func (f Finder) groupOf(first *swarmnet.VolumeCopy, except string) group {
 func (f Finder) usersOf(head *swarmnet.VolumeCopy) (out []seeker) {
 	for _, c := range f.s.Shared().Copies(head.Name) {
 		leadsToHead := head.Recorded() && c.Outdated && c.Branch == head.Branch
-		if c != head && !leadsToHead {
+		if c.ID != head.ID && !leadsToHead {
 			continue
 		}
 		for sl := range f.s.Shared().SlotsOn(c) {
@@ -95,7 +95,9 @@ func (k seeker) belongsToOthers(c *swarmnet.VolumeCopy, u swarmnet.VolumeUse) bo
 		return false
 	}
 	for o := range k.s.Shared().ServicesByVolume(c.Name) {
-		if o.Spec.Task.Placement.Matcher()(n) && k.apartFrom(o, u) {
+		// Replicas have no claim to a copy that none of them has used.
+		claims := !o.Spec.SpreadsVolumes() || o.Spec.Mode.PerNode() || k.s.Shared().HasSlot(c)
+		if claims && o.Spec.Task.Placement.Matcher()(n) && k.apartFrom(o, u) {
 			return true
 		}
 	}

@@ -51,7 +51,7 @@ func (f Finder) Of(t *swarmnet.Task) Home {
 	if h.Node == "" && h.Undecided == "" {
 		h = k.withoutData(sources)
 	}
-	h.Released = k.slot.Released
+	h.Released = k.released()
 	if h.Released {
 		h.Choices = currentNodes(sources)
 	}
@@ -66,7 +66,7 @@ func (f Finder) Of(t *swarmnet.Task) Home {
 // atData returns the node that has all data of the task, or the reason why there is no such node.
 func (k seeker) atData(sources []source) (h Home) {
 	first := ""
-	if k.slot.Used && !k.slot.Released && !k.job && k.Spec.Pinned() && k.hasOtherData() {
+	if k.slot.Used && !k.released() && !k.job && k.Spec.Pinned() && k.hasOtherData() {
 		h.Node = k.slot.Node
 		first = "its other data"
 	}

@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// Move returns the command that begins to move a volume to a node, with the other volumes of its group. If the volume is
-// there already, From equals To. With force, the files of bind mounts may stay behind.
+// Move returns the command that begins to move a volume to a node, with the other volumes of its group. If the volume
+// is there already, From equals To. With force, the files of bind mounts may stay behind.
 func (f Finder) Move(name string, to swarmnet.Node, force bool, now time.Time) (c state.BeginMove, err error) {
 	if source, _ := f.s.Volume(name, to.ID); f.s.Moves(&source) { // nothing may stand in the way of cancelling
 		return state.BeginMove{Volumes: []string{name}, From: to.ID, To: to.ID}, nil
@@ -113,13 +114,34 @@ func (f Finder) checkGroup(g group, to swarmnet.Node, force bool) error {
 		if err := m.checkMover(to, force); err != nil && !m.job {
 			return err
 		}
+		if err := m.checkBindGroup(g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkBindGroup returns an error if a move would part the task from a service that shares its folders.
+func (k seeker) checkBindGroup(g group) error {
+	if binds.Node(k.service.Spec) == "" {
+		return nil
+	}
+	for _, o := range BindGroup(k.s, *k.service) {
+		if !slices.ContainsFunc(g.members, func(m seeker) bool { return m.Service == o.ID }) {
+			return fmt.Errorf("service %s shares a folder with %s, and would stay: export and import the volume, "+
+				"and release %s", o.Spec.Name, k.ServiceName, k.SlotName())
+		}
 	}
 	return nil
 }
 
 // checkMover returns an error if the task may not run on a node, or would lack data there.
 func (k seeker) checkMover(to swarmnet.Node, force bool) error {
-	if !k.allows(to.ID) {
+	spec := k.Spec
+	if bound := binds.Node(k.service.Spec); bound == k.slot.Node && k.s.Decides() { // the move changes that
+		spec = binds.MovedTask(spec, bound, to.ID)
+	}
+	if !spec.Placement.Matcher()(to) {
 		return fmt.Errorf("%s does not meet the constraints of service %s: change them first", to.Name(), k.ServiceName)
 	}
 	for _, u := range k.service.Spec.VolumesOn(*k.Task, to) {

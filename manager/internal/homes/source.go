@@ -16,6 +16,7 @@ type source struct {
 	// rivals are copies among which a person must choose.
 	rivals copies
 	// optional is set for a new slot of a multi-replica service. It prefers data, but may begin a branch elsewhere.
+	// It does not if that would hide a loss, or needlessly part it from other services.
 	optional bool
 }
 
@@ -59,6 +60,9 @@ func (k seeker) source(u swarmnet.VolumeUse) source {
 	if len(s.rivals) == 1 {
 		s.data = s.rivals[0]
 		s.rivals = nil
+		if s.optional && k.allowsCopy(s.data) {
+			s.optional = !s.data.Lost() && !k.hasFollower(u.Name)
+		}
 	}
 	return s
 }
@@ -127,13 +131,16 @@ func (k seeker) firstUse(u swarmnet.VolumeUse) copies {
 
 func (k seeker) wrote(c *swarmnet.VolumeCopy) bool { return c.Writer == k.SlotName() }
 
-// holds reports whether the head of a branch ties new tasks to its node. It does not if no copy of the branch has data,
-// and no task is about to write.
+// holds reports whether the head of a branch ties new tasks to its node. It does not if there is no data to tell it
+// from, and no task is about to write.
 func (f Finder) holds(head *swarmnet.VolumeCopy) bool {
 	if head.Outdated || head.Restored || head.Lost() || f.s.Moves(head) {
 		return true
 	}
 	if slices.ContainsFunc(f.s.Shared().Branch(head.Name, head.Branch), withData) {
+		return true
+	}
+	if f.s.Shared().HasSlot(head) && lastWritten(f.s.Shared().Copies(head.Name)) != nil {
 		return true
 	}
 	for sl := range f.s.Shared().SlotsOn(head) {

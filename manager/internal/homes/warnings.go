@@ -64,7 +64,7 @@ func (k seeker) sharing(u swarmnet.VolumeUse) string {
 
 // otherCopies warns if a volume has data on a node where the task does not start.
 func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
-	data := where(k.s.Shared().Copies(u.Name), withData)
+	data := where(k.s.Shared().Copies(u.Name), func(c *swarmnet.VolumeCopy) bool { return c.MayHaveData() || c.Lost() })
 	others := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != h.Node })
 	switch {
 	case h.Undecided != "" && !k.slot.Released:
@@ -97,7 +97,9 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 	own, _ := f.s.Volume(name, node)
 	found := f.latest(name)
-	if found == nil && !own.MayHaveData() {
+	if own.Outdated {
+		found = where(f.heads(name), isCurrent)
+	} else if found == nil && !own.MayHaveData() {
 		found = where(f.s.Shared().Copies(name), withData)
 	}
 	others := where(found, func(c *swarmnet.VolumeCopy) bool { return c.Node != node })
@@ -126,8 +128,12 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 func (f Finder) Misplaced(t *swarmnet.Task) (found, cure string) {
 	k := f.seeker(t)
 	for _, s := range k.sources() {
-		if !s.optional && s.data != nil && s.data.Node != t.Node && s.data.MayHaveData() {
-			return f.Elsewhere(s.Name, t.Node), k.releaseCommand(s.data.Node) + " moves it there"
+		data := s.data
+		if own, _ := f.s.Volume(s.Name, t.Node); !s.Writes && !own.MayHaveData() && len(f.latest(s.Name)) == 1 {
+			data = f.latest(s.Name)[0] // an empty volume of its own is of no use to a reader
+		}
+		if s.Follows && data != nil && data.Node != t.Node && data.MayHaveData() {
+			return f.Elsewhere(s.Name, t.Node), k.releaseCommand(data.Node) + " moves it there"
 		}
 	}
 	return "", ""

@@ -153,7 +153,7 @@ type ControlClient interface {
 	ListClusterVolumes(ctx context.Context, in *ListClusterVolumesRequest, opts ...grpc.CallOption) (*ListClusterVolumesResponse, error)
 	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
 	ForgetVolume(ctx context.Context, in *ForgetVolumeRequest, opts ...grpc.CallOption) (*ForgetVolumeResponse, error)
-	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts.
+	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts. It can also create them.
 	FindPaths(ctx context.Context, in *FindPathsRequest, opts ...grpc.CallOption) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
 	RebalanceServices(ctx context.Context, in *RebalanceServicesRequest, opts ...grpc.CallOption) (*RebalanceServicesResponse, error)
@@ -778,7 +778,7 @@ type ControlServer interface {
 	ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error)
 	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
 	ForgetVolume(context.Context, *ForgetVolumeRequest) (*ForgetVolumeResponse, error)
-	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts.
+	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts. It can also create them.
 	FindPaths(context.Context, *FindPathsRequest) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
 	RebalanceServices(context.Context, *RebalanceServicesRequest) (*RebalanceServicesResponse, error)

@@ -486,7 +486,9 @@ type ImageRequest struct {
 	// When to ask the registry.
 	Pull PullPolicy `protobuf:"varint,2,opt,name=pull,proto3,enum=swarmnet.v1.PullPolicy" json:"pull,omitempty"`
 	// Login for the registry. Absent: the node's own.
-	Login         *RegistryLogin `protobuf:"bytes,3,opt,name=login,proto3" json:"login,omitempty"`
+	Login *RegistryLogin `protobuf:"bytes,3,opt,name=login,proto3" json:"login,omitempty"`
+	// For ResolveImage: also read the image's volumes from the registry.
+	Volumes       bool `protobuf:"varint,4,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -542,6 +544,13 @@ func (x *ImageRequest) GetLogin() *RegistryLogin {
 	return nil
 }
 
+func (x *ImageRequest) GetVolumes() bool {
+	if x != nil {
+		return x.Volumes
+	}
+	return false
+}
+
 // ResolveImageResponse has the digest for a tag.
 type ResolveImageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -555,6 +564,8 @@ type ResolveImageResponse struct {
 	RegistryError string `protobuf:"bytes,4,opt,name=registry_error,json=registryError,proto3" json:"registry_error,omitempty"`
 	// Cause.code of registry_error, or empty.
 	RegistryCause string `protobuf:"bytes,5,opt,name=registry_cause,json=registryCause,proto3" json:"registry_cause,omitempty"`
+	// Paths that the image declares with VOLUME. Absent: not requested, or unknown.
+	Volumes       *VolumeNames `protobuf:"bytes,6,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -622,6 +633,13 @@ func (x *ResolveImageResponse) GetRegistryCause() string {
 		return x.RegistryCause
 	}
 	return ""
+}
+
+func (x *ResolveImageResponse) GetVolumes() *VolumeNames {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
 }
 
 // PullProgress is the state of a pull.
@@ -1394,17 +1412,19 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
 	"\x11CheckLoginRequest\x120\n" +
 	"\x05login\x18\x01 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\x14\n" +
-	"\x12CheckLoginResponse\"\x83\x01\n" +
+	"\x12CheckLoginResponse\"\x9d\x01\n" +
 	"\fImageRequest\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x120\n" +
-	"\x05login\x18\x03 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\xb4\x01\n" +
+	"\x05login\x18\x03 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\x12\x18\n" +
+	"\avolumes\x18\x04 \x01(\bR\avolumes\"\xe8\x01\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12\x1c\n" +
 	"\tplatforms\x18\x03 \x03(\tR\tplatforms\x12%\n" +
 	"\x0eregistry_error\x18\x04 \x01(\tR\rregistryError\x12%\n" +
-	"\x0eregistry_cause\x18\x05 \x01(\tR\rregistryCause\"b\n" +
+	"\x0eregistry_cause\x18\x05 \x01(\tR\rregistryCause\x122\n" +
+	"\avolumes\x18\x06 \x01(\v2\x18.swarmnet.v1.VolumeNamesR\avolumes\"b\n" +
 	"\fPullProgress\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\x03R\x04done\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x03R\x05total\x12(\n" +
@@ -1505,11 +1525,11 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
 	(*RegistryLogin)(nil),         // 25: swarmnet.v1.RegistryLogin
 	(PullPolicy)(0),               // 26: swarmnet.v1.PullPolicy
-	(*VolumeOptions)(nil),         // 27: swarmnet.v1.VolumeOptions
-	(*VolumeReport)(nil),          // 28: swarmnet.v1.VolumeReport
-	(*VolumeSize)(nil),            // 29: swarmnet.v1.VolumeSize
-	(*ObjectRef)(nil),             // 30: swarmnet.v1.ObjectRef
-	(*VolumeNames)(nil),           // 31: swarmnet.v1.VolumeNames
+	(*VolumeNames)(nil),           // 27: swarmnet.v1.VolumeNames
+	(*VolumeOptions)(nil),         // 28: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 29: swarmnet.v1.VolumeReport
+	(*VolumeSize)(nil),            // 30: swarmnet.v1.VolumeSize
+	(*ObjectRef)(nil),             // 31: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
 	24, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
@@ -1520,46 +1540,47 @@ var file_swarmnet_v1_images_proto_depIdxs = []int32{
 	25, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
 	26, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
 	25, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	1,  // 8: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
-	1,  // 9: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	24, // 10: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	27, // 11: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	27, // 12: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	28, // 13: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	29, // 14: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
-	23, // 15: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
-	17, // 16: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	6,  // 17: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	4,  // 18: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	6,  // 19: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	9,  // 20: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	10, // 21: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	12, // 22: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	14, // 23: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	15, // 24: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	19, // 25: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	30, // 26: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	30, // 27: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	31, // 28: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 29: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	7,  // 30: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 31: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	8,  // 32: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	11, // 33: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	11, // 34: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	13, // 35: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	11, // 36: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	16, // 37: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	20, // 38: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	21, // 39: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	21, // 40: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	18, // 41: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 42: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	30, // [30:43] is the sub-list for method output_type
-	17, // [17:30] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	27, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
+	1,  // 9: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
+	1,  // 10: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
+	24, // 11: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	28, // 12: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	28, // 13: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	29, // 14: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	30, // 15: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	23, // 16: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
+	17, // 17: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	6,  // 18: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	4,  // 19: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	6,  // 20: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	9,  // 21: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	10, // 22: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	12, // 23: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	14, // 24: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	15, // 25: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	19, // 26: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	31, // 27: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	31, // 28: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	27, // 29: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 30: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	7,  // 31: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	5,  // 32: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	8,  // 33: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	11, // 34: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	11, // 35: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	13, // 36: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	11, // 37: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	16, // 38: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	20, // 39: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	21, // 40: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	21, // 41: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	18, // 42: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 43: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	31, // [31:44] is the sub-list for method output_type
+	18, // [18:31] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }

@@ -639,7 +639,9 @@ func (x *ImportVolumeStart) GetGeneration() uint64 {
 type ImportVolumeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume that has the former files, if there were any.
-	Former        string `protobuf:"bytes,1,opt,name=former,proto3" json:"former,omitempty"`
+	Former string `protobuf:"bytes,1,opt,name=former,proto3" json:"former,omitempty"`
+	// Says what the archive has and the volume lacks. Empty: nothing.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,6 +679,13 @@ func (*ImportVolumeResponse) Descriptor() ([]byte, []int) {
 func (x *ImportVolumeResponse) GetFormer() string {
 	if x != nil {
 		return x.Former
+	}
+	return ""
+}
+
+func (x *ImportVolumeResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -1105,9 +1114,10 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"generation\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\".\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"H\n" +
 	"\x14ImportVolumeResponse\x12\x16\n" +
-	"\x06former\x18\x01 \x01(\tR\x06former\"(\n" +
+	"\x06former\x18\x01 \x01(\tR\x06former\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"(\n" +
 	"\x0eImagesQuestion\x12\x16\n" +
 	"\x06images\x18\x01 \x03(\tR\x06images\"U\n" +
 	"\vImageCopies\x12.\n" +

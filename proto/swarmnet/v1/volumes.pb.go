@@ -740,7 +740,21 @@ func (x *VolumeSize) GetBytes() uint64 {
 type FindPathsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Absolute paths, at most 256.
-	Paths         []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
+	// Id of the only node to ask. Empty: all.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// Fill in PathDetails.storage. For that, the nodes create a hidden file in or above each path, and remove it again.
+	TestSharing bool `protobuf:"varint,3,opt,name=test_sharing,json=testSharing,proto3" json:"test_sharing,omitempty"`
+	// Create the missing paths as directories. It needs node.
+	Create bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
+	// Record on the node that it has the current data of the paths. It needs node.
+	Choose bool `protobuf:"varint,5,opt,name=choose,proto3" json:"choose,omitempty"`
+	// Set by the manager: the time of the request. It names the hidden files, and orders the choices.
+	Time *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=time,proto3" json:"time,omitempty"`
+	// Set by the manager: only remove the hidden files.
+	EndTest bool `protobuf:"varint,7,opt,name=end_test,json=endTest,proto3" json:"end_test,omitempty"`
+	// With choose: record instead that the services of the paths have left for the node of this name.
+	LeftFor       string `protobuf:"bytes,8,opt,name=left_for,json=leftFor,proto3" json:"left_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -780,6 +794,55 @@ func (x *FindPathsRequest) GetPaths() []string {
 		return x.Paths
 	}
 	return nil
+}
+
+func (x *FindPathsRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *FindPathsRequest) GetTestSharing() bool {
+	if x != nil {
+		return x.TestSharing
+	}
+	return false
+}
+
+func (x *FindPathsRequest) GetCreate() bool {
+	if x != nil {
+		return x.Create
+	}
+	return false
+}
+
+func (x *FindPathsRequest) GetChoose() bool {
+	if x != nil {
+		return x.Choose
+	}
+	return false
+}
+
+func (x *FindPathsRequest) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *FindPathsRequest) GetEndTest() bool {
+	if x != nil {
+		return x.EndTest
+	}
+	return false
+}
+
+func (x *FindPathsRequest) GetLeftFor() string {
+	if x != nil {
+		return x.LeftFor
+	}
+	return ""
 }
 
 // FindPathsResponse has an entry for each node.
@@ -834,7 +897,9 @@ type NodePaths struct {
 	// State of each path, in the order of the request. Empty if there is an error.
 	States []PathState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=swarmnet.v1.PathState" json:"states,omitempty"`
 	// Reason why the node has not answered.
-	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// More about each path, in the same order. Nodes below feature level 6 send none, and change nothing.
+	Details       []*PathDetails `protobuf:"bytes,3,rep,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -879,6 +944,86 @@ func (x *NodePaths) GetStates() []PathState {
 func (x *NodePaths) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *NodePaths) GetDetails() []*PathDetails {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+// PathDetails tells whether a path holds data of one node.
+type PathDetails struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It is a socket, a device or a pipe.
+	Special bool `protobuf:"varint,1,opt,name=special,proto3" json:"special,omitempty"`
+	// Within one response, it is equal for the nodes that share the path. Empty: not tested, or not writable.
+	Storage string `protobuf:"bytes,2,opt,name=storage,proto3" json:"storage,omitempty"`
+	// Time at which the node was last chosen for the path's data. Absent: never.
+	Chosen *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	// Name of the node for which the services of the path have left, if this one has not been chosen since.
+	LeftFor       string `protobuf:"bytes,4,opt,name=left_for,json=leftFor,proto3" json:"left_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathDetails) Reset() {
+	*x = PathDetails{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathDetails) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathDetails) ProtoMessage() {}
+
+func (x *PathDetails) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathDetails.ProtoReflect.Descriptor instead.
+func (*PathDetails) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PathDetails) GetSpecial() bool {
+	if x != nil {
+		return x.Special
+	}
+	return false
+}
+
+func (x *PathDetails) GetStorage() string {
+	if x != nil {
+		return x.Storage
+	}
+	return ""
+}
+
+func (x *PathDetails) GetChosen() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Chosen
+	}
+	return nil
+}
+
+func (x *PathDetails) GetLeftFor() string {
+	if x != nil {
+		return x.LeftFor
 	}
 	return ""
 }
@@ -938,18 +1083,31 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\"\n" +
 	"\n" +
 	"VolumeSize\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"(\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"\xf5\x01\n" +
 	"\x10FindPathsRequest\x12\x14\n" +
-	"\x05paths\x18\x01 \x03(\tR\x05paths\"\xa6\x01\n" +
+	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12!\n" +
+	"\ftest_sharing\x18\x03 \x01(\bR\vtestSharing\x12\x16\n" +
+	"\x06create\x18\x04 \x01(\bR\x06create\x12\x16\n" +
+	"\x06choose\x18\x05 \x01(\bR\x06choose\x12.\n" +
+	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x19\n" +
+	"\bend_test\x18\a \x01(\bR\aendTest\x12\x19\n" +
+	"\bleft_for\x18\b \x01(\tR\aleftFor\"\xa6\x01\n" +
 	"\x11FindPathsResponse\x12?\n" +
 	"\x05nodes\x18\x01 \x03(\v2).swarmnet.v1.FindPathsResponse.NodesEntryR\x05nodes\x1aP\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.swarmnet.v1.NodePathsR\x05value:\x028\x01\"Q\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.swarmnet.v1.NodePathsR\x05value:\x028\x01\"\x85\x01\n" +
 	"\tNodePaths\x12.\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x16.swarmnet.v1.PathStateR\x06states\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error*m\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x122\n" +
+	"\adetails\x18\x03 \x03(\v2\x18.swarmnet.v1.PathDetailsR\adetails\"\x90\x01\n" +
+	"\vPathDetails\x12\x18\n" +
+	"\aspecial\x18\x01 \x01(\bR\aspecial\x12\x18\n" +
+	"\astorage\x18\x02 \x01(\tR\astorage\x122\n" +
+	"\x06chosen\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06chosen\x12\x19\n" +
+	"\bleft_for\x18\x04 \x01(\tR\aleftFor*m\n" +
 	"\tPathState\x12\x1a\n" +
 	"\x16PATH_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12PATH_STATE_MISSING\x10\x01\x12\x14\n" +
@@ -969,7 +1127,7 @@ func file_swarmnet_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(PathState)(0),                     // 0: swarmnet.v1.PathState
 	(*VolumeReport)(nil),               // 1: swarmnet.v1.VolumeReport
@@ -984,26 +1142,30 @@ var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(*FindPathsRequest)(nil),           // 10: swarmnet.v1.FindPathsRequest
 	(*FindPathsResponse)(nil),          // 11: swarmnet.v1.FindPathsResponse
 	(*NodePaths)(nil),                  // 12: swarmnet.v1.NodePaths
-	nil,                                // 13: swarmnet.v1.FindPathsResponse.NodesEntry
-	(*timestamppb.Timestamp)(nil),      // 14: google.protobuf.Timestamp
-	(*Meta)(nil),                       // 15: swarmnet.v1.Meta
+	(*PathDetails)(nil),                // 13: swarmnet.v1.PathDetails
+	nil,                                // 14: swarmnet.v1.FindPathsResponse.NodesEntry
+	(*timestamppb.Timestamp)(nil),      // 15: google.protobuf.Timestamp
+	(*Meta)(nil),                       // 16: swarmnet.v1.Meta
 }
 var file_swarmnet_v1_volumes_proto_depIdxs = []int32{
-	14, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
-	14, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
-	15, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
+	15, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
+	15, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
+	16, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
 	1,  // 3: swarmnet.v1.VolumeCopy.report:type_name -> swarmnet.v1.VolumeReport
 	7,  // 4: swarmnet.v1.ListClusterVolumesResponse.volumes:type_name -> swarmnet.v1.ClusterVolume
 	2,  // 5: swarmnet.v1.ClusterVolume.copy:type_name -> swarmnet.v1.VolumeCopy
 	9,  // 6: swarmnet.v1.ClusterVolume.size:type_name -> swarmnet.v1.VolumeSize
-	13, // 7: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
-	0,  // 8: swarmnet.v1.NodePaths.states:type_name -> swarmnet.v1.PathState
-	12, // 9: swarmnet.v1.FindPathsResponse.NodesEntry.value:type_name -> swarmnet.v1.NodePaths
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	15, // 7: swarmnet.v1.FindPathsRequest.time:type_name -> google.protobuf.Timestamp
+	14, // 8: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
+	0,  // 9: swarmnet.v1.NodePaths.states:type_name -> swarmnet.v1.PathState
+	13, // 10: swarmnet.v1.NodePaths.details:type_name -> swarmnet.v1.PathDetails
+	15, // 11: swarmnet.v1.PathDetails.chosen:type_name -> google.protobuf.Timestamp
+	12, // 12: swarmnet.v1.FindPathsResponse.NodesEntry.value:type_name -> swarmnet.v1.NodePaths
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_volumes_proto_init() }
@@ -1019,7 +1181,7 @@ func file_swarmnet_v1_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_volumes_proto_rawDesc), len(file_swarmnet_v1_volumes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,62 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
+	"github.com/swarmnet/swarmnet/internal/hostpath"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// checkBinds returns an error if the destination lacks the source of a bind mount, so that a task could not start
+// there.
+func (m mover) checkBinds(ctx context.Context, tasks []swarmnet.Task) error {
+	to, _ := m.m.View().Node(m.To)
+	users := map[string]string{}
+	for _, t := range tasks {
+		for _, mount := range t.SpecOn(to).Mounts {
+			if mount.Type == swarmnet.MountBind && !mount.CreateSource && mount.DockerAPI == "" {
+				users[mount.Source] = t.SlotName()
+			}
+		}
+	}
+	find, done := m.m.NodePaths()
+	defer done()
+	for paths := range slices.Chunk(slices.Sorted(maps.Keys(users)), hostpath.MaxPaths) {
+		found, err := find(ctx, to, &pb.FindPathsRequest{Paths: paths})
+		if err != nil {
+			return err
+		}
+		if i := slices.Index(found.GetStates(), pb.PathState_PATH_STATE_MISSING); i >= 0 && i < len(paths) {
+			return fmt.Errorf("%s mounts %s, which %s lacks: copy it there first", users[paths[i]], paths[i], m.to)
+		}
+	}
+	return nil
+}
+
+// chooseFolders lets both nodes record where the folders of the tasks are now, for a later deploy or a restore.
+func (m mover) chooseFolders(ctx context.Context, tasks []swarmnet.Task) {
+	find, done := m.m.NodePaths()
+	defer done()
+	for id, leftFor := range map[swarmnet.NodeID]string{m.To: "", m.From: m.to} {
+		n, _ := m.m.View().Node(id)
+		req := &pb.FindPathsRequest{Choose: true, LeftFor: leftFor, Time: timestamppb.Now()}
+		for _, t := range tasks {
+			if slices.Contains(t.Spec.Placement.Constraints, binds.Constraint(m.From)) {
+				req.Paths = append(req.Paths, binds.Written(t.Spec)...)
+			}
+		}
+		if req.Paths == nil {
+			return
+		}
+		if _, err := find(ctx, n, req); err != nil {
+			m.say("%s has not recorded the move of the folders: deploy their stack again", n.Name())
+		}
+	}
+}
