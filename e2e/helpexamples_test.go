@@ -104,9 +104,13 @@ var exampleNeeds = map[string]string{
 	"start db":                 "s stop db",
 	"stop $(":                  "box other -l tier=test",
 	"volume export":            "s volume create pgdata; s volume create logs",
-	"volume move":              "await 's volume ls --cluster | grep pgdata'",
-	"volume rm":                "s ps -aq -f is-task=false | xargs -r swarmnet rm -f",
-	"wait":                     "s run -d --name job -- true",
+	"volume forget": "s load -i shop.tar.gz; s service create --name lost --mode replicated-job -u 0 " +
+		"--dns 127.0.0.9 -v lostdata:/d --image shop:1 --entrypoint /bin/sh -- -c '>/d/f'; " +
+		"await 's volume ls --cluster | grep lostdata.*ago'; rm -r $(s volume inspect -f {{.Mountpoint}} lostdata); " +
+		"await 's volume ls --cluster | grep missing'",
+	"volume move": "await 's volume ls --cluster | grep pgdata'",
+	"volume rm":   "s ps -aq -f is-task=false | xargs -r swarmnet rm -f",
+	"wait":        "s run -d --name job -- true",
 }
 
 var (

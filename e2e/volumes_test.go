@@ -134,13 +134,18 @@ func TestContainersLongServicesShareVolumes(t *testing.T) {
 	c.runsOn("s_pg", "n3")
 	c.volume("s_data")
 
-	t.Log("copies that were written at the same time need a decision")
+	t.Log("replicas have a volume on each node")
 	c.sh("n1", createWitness+" --name each --replicas 2 -v both:/data")
 	c.sh("n1", createWitness+" --name reader -v both:/d:ro 2>&1 --stop-signal KILL -- sleep 1d",
 		"share volume both only where they run on the same node")
 	c.must("n1", "service", "rm", "each", "reader")
 	for _, node := range []string{"n2", "n3"} {
-		c.awaitOutput(node, "swarmnet volume ls -qf dangling=true", "both")
+		c.awaitOutput(node, "swarmnet volume prune -af", "both")
+	}
+	c.hasCopies("both", "")
+
+	t.Log("without a record, copies that were written at the same time need a decision")
+	for _, node := range []string{"n2", "n3"} {
 		c.sh(node, "swarmnet run -d --name w --stop-signal KILL -v both:/data"+inWitness+" -- sleep 1d")
 	}
 	for _, node := range []string{"n2", "n3"} {
