@@ -12,9 +12,10 @@ import (
 // otherwise. It sees the specs, the output of commands and the contents of the disks, but no record of the managers.
 // Each workload reads at its start, and writes at its start and its end.
 type volumeModel struct {
-	w      *World
-	count  write
-	byName map[string]*expectation
+	w         *World
+	count     write
+	byName    map[string]*expectation
+	removedAt map[swarmnet.ServiceID]uint64 // revisions
 	// wasRestored is set after a restore, which may bring a slot back as it was before its first start.
 	wasRestored bool
 }
@@ -155,7 +156,7 @@ func (m *volumeModel) starts(l *workload) {
 	for _, id := range sorted(l.n.loads) {
 		o := l.n.loads[id]
 		was, exists := truth.Service(o.task.Service)
-		replaced := !exists || (was.Removing && was.Meta.Updated < v.Meta.Created)
+		replaced := (!exists || was.Removing) && m.removedAt[o.task.Service] < v.Meta.Created
 		shared := func(name string) bool { return slices.Contains(o.task.Spec.WritableVolumes(), name) }
 		if o.there() && replaced && slices.ContainsFunc(l.task.Spec.WritableVolumes(), shared) {
 			m.w.fail("%s starts beside %s, whose service was removed", l.task.SlotName(), o.task.SlotName())

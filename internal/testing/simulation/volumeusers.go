@@ -22,7 +22,7 @@ func RunWithMoves(seed uint64) (failures, trace []string) { return runVolumeUser
 
 func runVolumeUsers(seed uint64, moves int) (failures, trace []string) {
 	s := withData(seed)
-	s.model = &volumeModel{w: s.World, byName: map[string]*expectation{}}
+	s.model = &volumeModel{w: s.World, byName: map[string]*expectation{}, removedAt: map[swarmnet.ServiceID]uint64{}}
 	s.deploy(3)
 	s.run(5 * time.Second)
 	backup := s.group.truth()
@@ -171,13 +171,13 @@ func (s *schedule) edit(n *node) {
 	s.note("%s %s (%s)", action, v.Spec.Name, n.name)
 	switch action {
 	case "rm":
-		s.commits(state.RemoveService{ID: v.ID})
+		s.removeService(v.ID)
 		return
 	case "rename":
 		v.Spec.Name += "2"
 		fallthrough
 	case "redeploy":
-		s.commits(state.RemoveService{ID: v.ID})
+		s.removeService(v.ID)
 		s.store(&pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(v.Spec)})
 		return
 	case "rollback":
@@ -201,6 +201,11 @@ func (s *schedule) edit(n *node) {
 	}
 	req := &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}
 	s.succeeds(api.UpdateService(ctx, req))
+}
+
+func (s *schedule) removeService(id swarmnet.ServiceID) {
+	s.commits(state.RemoveService{ID: id})
+	s.model.removedAt[id] = s.group.truth().Revision()
 }
 
 // restoreAndRejoin restores a backup, and lets the hosts that it does not know join again.
