@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -158,7 +159,9 @@ func (c *convergence) findTaskProblems(updating bool) {
 		if t.Desired == swarmnet.DesireDraining && t.Status.State == swarmnet.TaskRunning {
 			drains[p] = true
 		}
-		if updating && !c.updated(t) {
+		// An update back to an earlier spec keeps a task that has waited since then, and waits with it.
+		holdsUpdate := t.Wanted() && t.Status.Cause.SlotWaits() && reflect.DeepEqual(t.Spec, c.Spec.Task)
+		if updating && !c.updated(t) && !holdsUpdate {
 			continue
 		}
 		if t.Status.Err != "" {

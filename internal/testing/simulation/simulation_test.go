@@ -42,7 +42,14 @@ func TestDataIsSafe(t *testing.T) {
 
 func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, few/2, nil) }
 
-func TestMovesAreSafe(t *testing.T) { inTwoParts(t, RunWithMoves, few/2, nil) }
+func TestMovesAreSafe(t *testing.T) {
+	inTwoParts(t, RunWithMoves, few/2, []uint64{
+		4817,  // readers took an empty volume from each other, however often they were released
+		6432,  // a release that had found no node for long took along data that had joined its group since
+		10932, // a disk was missing just after a move, before its node had stored the decision
+		12376, // an update waited for a slot, and the status did not say so
+	})
+}
 
 // TestVolumesAreSafe shows that the conditions of volumeModel hold through random commands of users, and outages.
 func TestVolumesAreSafe(t *testing.T) {
