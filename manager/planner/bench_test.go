@@ -63,3 +63,23 @@ func BenchmarkPlanIdle(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkPlanWaitingGroup drains the node of services that share a volume, so that each needs advice.
+func BenchmarkPlanWaitingGroup(b *testing.B) {
+	for _, services := range []int{24, 200} {
+		c := big(b, 0, 0, 50)
+		c.do("raise %d", swarmnet.DecisionLevel)
+		for i := range services {
+			c.do("service create s%d replicas=1 volume=data", i)
+		}
+		c.plan()
+		c.do("node update n0 availability=drain")
+		b.Run(fmt.Sprint(services), func(b *testing.B) {
+			for b.Loop() {
+				if len(Plan(c.s, c.now)) < services {
+					b.Fatal("the group is not on the drained node")
+				}
+			}
+		})
+	}
+}

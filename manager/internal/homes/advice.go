@@ -127,9 +127,17 @@ func (f Finder) LossAdvice(name string, node swarmnet.NodeID) string {
 	return fmt.Sprintf("%s; or `swarmnet volume forget %s %s` lets it start empty", cure, name, f.Name(node))
 }
 
+// advisedGroup is the size of the largest group whose advice is worked out. Each of its slots examines all others.
+const advisedGroup = 24
+
 // advice names the commands that end a wait, with one that keeps the data first. If there is such a command, it does
 // not name one that takes the data from other writers.
 func (k seeker) advice(h Home) string {
+	if k.inLargeGroup(advisedGroup) {
+		return fmt.Sprintf("`swarmnet volume move %s NODE` takes the data along, if its node is up; "+
+			"`swarmnet service release --stop %s` lets all that share its volumes start empty elsewhere",
+			k.sources()[0].Name, k.SlotName())
+	}
 	node := k.alternative(h.Node)
 	if i := slices.IndexFunc(h.Choices, k.allows); h.Undecided != "" && i >= 0 {
 		node = h.Choices[i]
@@ -178,7 +186,7 @@ func (k seeker) moveAdvice(h Home) string {
 			data = append(data, s.data)
 		}
 	}
-	for _, id := range append(nodesOf(data), k.allNodes()...) {
+	for _, id := range append(nodesOf(data), k.candidates(k.companions())...) {
 		away := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != id })
 		if away == nil || id == h.Node {
 			continue
@@ -188,8 +196,7 @@ func (k seeker) moveAdvice(h Home) string {
 			g, err := k.movingGroup(c.Name, to)
 			return err != nil || g.volumes[0] != c || k.checkGroup(g, to, false) != nil
 		}
-		takesTasks := to.Spec.Availability == swarmnet.AvailabilityActive && to.Description.Containerd != ""
-		if takesTasks && k.checkMover(to, false) == nil && !slices.ContainsFunc(away, stuck) {
+		if k.takesContainers(id) && k.checkMover(to, false) == nil && !slices.ContainsFunc(away, stuck) {
 			return "`swarmnet volume move " + away[0].Name + " " + k.Finder.Name(id) + "` takes the data along"
 		}
 	}

@@ -66,6 +66,53 @@ func (k seeker) companions() (out []seeker) {
 	return out
 }
 
+// inLargeGroup reports whether more than some slots share the task's volumes. It looks at no more than those.
+func (k seeker) inLargeGroup(most int) bool {
+	var names []string
+	for _, s := range k.sources() {
+		names = append(names, s.Name)
+	}
+	slots := map[string]bool{}
+	for i := 0; i < len(names); i++ {
+		for _, c := range where(k.s.Shared().Copies(names[i]), (*swarmnet.VolumeCopy).Recorded) {
+			for sl := range k.s.Shared().SlotsOn(c) {
+				if !slots[sl.ID] {
+					names = slices.Concat(names, sl.Writes, sl.Reads)
+				}
+				slots[sl.ID] = true
+				if len(slots) > most {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// candidates returns a few nodes that suit the task. Those that suit the other slots too, and take tasks, come first.
+func (k seeker) candidates(others []seeker) []swarmnet.NodeID {
+	const most = 8
+	nodes := k.suiting(k.allNodes(), k.Spec)
+	rank := map[swarmnet.NodeID]int{}
+	for _, m := range others {
+		for _, id := range k.suiting(nodes, m.Spec) {
+			rank[id] += 2
+		}
+	}
+	for _, id := range nodes {
+		if k.takesContainers(id) {
+			rank[id]++
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b swarmnet.NodeID) int { return rank[b] - rank[a] })
+	return nodes[:min(len(nodes), most)]
+}
+
+func (f Finder) takesContainers(id swarmnet.NodeID) bool {
+	n := f.s.Shared().Node(id)
+	return f.isReady(id) && n.Spec.Availability == swarmnet.AvailabilityActive && n.Description.Containerd != ""
+}
+
 // staysBehind reports whether a group has a writer that cannot run on a node. If the slot that goes there is no writer
 // itself, readers count too.
 func (g group) staysBehind(node swarmnet.NodeID, writerGoes bool) bool {
@@ -86,119 +133,4 @@ func (f Finder) FailsOver(t *swarmnet.Task) bool {
 		hasMore := slices.ContainsFunc(m.uses, func(u swarmnet.VolumeUse) bool { return !k.tracksName(u.Name) })
 		return m.Spec.Pinned() && (m.isWriter() || m.hasOtherData() || hasMore)
 	})
-}
-
-// belongsToOthers reports whether a copy is the separate volume of a service that cannot run beside the task.
-func (k seeker) belongsToOthers(c *swarmnet.VolumeCopy, u swarmnet.VolumeUse) bool {
-	n, member := k.s.Node(c.Node)
-	if !member || k.allowsCopy(c) {
-		return false
-	}
-	for o := range k.s.Shared().ServicesByVolume(c.Name) {
-		// Replicas have no claim to a copy that none of them has used.
-		claims := !o.Spec.SpreadsVolumes() || o.Spec.Mode.PerNode() || k.s.Shared().HasSlot(c)
-		if claims && o.Spec.Task.Placement.Matcher()(n) && k.apartFrom(o, u) {
-			return true
-		}
-	}
-	return false
-}
-
-// apartFrom reports whether the task and another service may each have their own volume of one name. A reader is never
-// apart from the only writer, because it exists to see that one's data.
-func (k seeker) apartFrom(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
-	switch {
-	case o.ID == k.Service:
-		return false
-	case o.Spec.SpreadsVolumes() && mayWrite(o, u.Name):
-		return true
-	case u.Writes && !mayWrite(o, u.Name), !u.Writes && k.hasWritingService(u.Name):
-		return false
-	case o.Spec.SpreadsVolumes():
-		return true
-	}
-	return k.suiting(k.suiting(k.allNodes(), k.Spec), o.Spec.Task) == nil
-}
-
-func (f Finder) hasWritingService(name string) bool {
-	for s := range f.s.Shared().ServicesByVolume(name) {
-		if mayWrite(s, name) {
-			return true
-		}
-	}
-	return false
-}
-
-func (f Finder) allNodes() (ids []swarmnet.NodeID) {
-	for n := range f.s.Shared().Nodes() {
-		ids = append(ids, n.ID)
-	}
-	return ids
-}
-
-// suiting returns the nodes that meet a task's constraints.
-func (f Finder) suiting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) (out []swarmnet.NodeID) {
-	matches := t.Placement.Matcher()
-	for _, id := range nodes {
-		if matches(*f.s.Shared().Node(id)) {
-			out = append(out, id)
-		}
-	}
-	return out
-}
-
-// partners returns the services whose specs share volumes with the task, directly or through each other, and the nodes
-// that suit them all. It leaves out a service that would leave no node.
-func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
-	seen := map[swarmnet.ServiceID]bool{k.Service: true}
-	searched := map[string]bool{}
-	for queue := slices.Clone(k.uses); len(queue) > 0; queue = queue[1:] {
-		u := queue[0]
-		if !u.Follows || searched[u.Name] {
-			continue
-		}
-		searched[u.Name] = true
-		for o := range k.s.Shared().ServicesByVolume(u.Name) {
-			if seen[o.ID] || o.Spec.SpreadsVolumes() {
-				continue
-			}
-			seen[o.ID] = true
-			if nodes == nil {
-				nodes = k.suiting(k.allNodes(), k.Spec)
-			}
-			if both := k.suiting(nodes, o.Spec.Task); both != nil {
-				m := k.Finder.seeker(new(o.NextTask(1)))
-				nodes = both
-				found = append(found, m)
-				queue = append(queue, m.uses...)
-			}
-		}
-	}
-	return found, nodes
-}
-
-// GroupNodes returns the nodes that suit a task and the services that share its volumes, and the names of those
-// services. Both are empty if these do not restrict the task.
-func (f Finder) GroupNodes(t *swarmnet.Task) (nodes []swarmnet.NodeID, services string) {
-	partners, nodes := f.seeker(t).partners()
-	if partners == nil || len(nodes) == len(f.suiting(f.allNodes(), t.Spec)) {
-		return nil, ""
-	}
-	return nodes, slotNames(partners)
-}
-
-// besidePartners returns the home of a task whose volumes are all new: the node with the other volumes of its group.
-func (k seeker) besidePartners() (h Home) {
-	partners, nodes := k.partners()
-	for _, m := range partners {
-		for _, s := range m.sources() {
-			if s.data != nil && slices.Contains(nodes, s.data.Node) {
-				return Home{Node: s.data.Node}
-			}
-		}
-		if slices.Contains(nodes, m.slot.Node) {
-			h.Choices = append(h.Choices, m.slot.Node)
-		}
-	}
-	return h
 }

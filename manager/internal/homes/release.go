@@ -79,7 +79,7 @@ func (k seeker) carriedTo(node swarmnet.NodeID) []seeker {
 	}
 	nodes := []swarmnet.NodeID{node}
 	if node == "" {
-		nodes = k.suiting(k.allNodes(), k.Spec)
+		nodes = k.candidates(companions)
 	}
 	carried := map[string]bool{}
 	for i := 0; i < len(nodes) && len(carried) < len(companions); i++ {
