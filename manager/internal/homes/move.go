@@ -148,6 +148,9 @@ func (k seeker) checkMover(to swarmnet.Node, force bool) error {
 		if !u.Follows {
 			return spreadError(k.service, u.Name)
 		}
+		if there, _ := k.s.Volume(u.Name, to.ID); there.Lost() {
+			return fmt.Errorf("%s also needs volume %s, which is missing on %s", k.SlotName(), u.Name, to.Name())
+		}
 	}
 	leavesBinds := k.slot.Used && k.slot.Node != to.ID && !force
 	for _, m := range k.Spec.Mounts {
