@@ -109,7 +109,7 @@ func (m mover) run(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("%s: it stays on %s", status.Convert(err).Message(), m.from)
 	}
-	// Below swarmnet.DecisionLevel, a node stores its generation only if it asks for it, or a task brings it.
+	// The target asks for its generation and stores it, in case the managers are restored before its session brings it.
 	_, _ = pb.NewImagesClient(target).CheckVolumes(ctx, &pb.VolumeNames{Names: m.Volumes})
 	m.chooseFolders(ctx, tasks)
 	names := strings.Join(m.Volumes, " ")

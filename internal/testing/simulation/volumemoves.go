@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/inventory"
+	"github.com/swarmnet/swarmnet/manager/dispatcher"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -41,7 +42,10 @@ func (s *schedule) move(name string, to *node, faulty bool) error {
 		s.note("%s has arrived", begin.Volumes)
 		for _, name := range begin.Volumes {
 			s.model.moved(name, from, to)
+			generation := dispatcher.NeedsOf(s.group.truth(), to.id, begin.Volumes).GetGenerations()[name]
+			to.daemon.uses.Change(name, func(u *inventory.Use) { u.Generation = generation })
 		}
+		to.daemon.stepVolumes()
 	}
 	return nil
 }
