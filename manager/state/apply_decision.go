@@ -221,12 +221,22 @@ func (c ForgetVolume) apply(x *tx) *Rejection {
 	return nil
 }
 
-// doubtVolumes marks the current copies of a backup, because they may have been moved or deleted since.
+// doubtVolumes marks the current copies of a backup, because they may have been moved or deleted since. Its pending
+// releases end, because they may have had their effect already.
 func (x *tx) doubtVolumes() {
+	if !x.s.Decides() {
+		return
+	}
 	for _, c := range slices.Collect(x.s.Shared().Volumes()) {
-		if v := *c; x.s.Decides() && v.Current() {
+		if v := *c; v.Current() {
 			v.Restored = true
 			put(x, v)
+		}
+	}
+	for _, pending := range slices.Collect(pointers(&x.s.slots)) {
+		if sl := *pending; sl.Released {
+			sl.Released = false
+			put(x, sl)
 		}
 	}
 }

@@ -48,12 +48,18 @@ func TestMovesAreSafe(t *testing.T) {
 		6432,  // a release that had found no node for long took along data that had joined its group since
 		10932, // a disk was missing just after a move, before its node had stored the decision
 		12376, // an update waited for a slot, and the status did not say so
+
+		201423, // a waiting reader started empty when the last writer was removed
+		201647, // a restore repeated a release that was pending in its backup
+		202811, // a sandbox got no warning while a restored reader had yet to follow its volume
 	})
 }
 
 // TestVolumesAreSafe shows that the conditions of volumeModel hold through random commands of users, and outages.
 func TestVolumesAreSafe(t *testing.T) {
-	inTwoParts(t, RunWithVolumes, few/2, nil)
+	inTwoParts(t, RunWithVolumes, few/2, []uint64{
+64, // a prune meets a database that is scaled to 0
+})
 }
 
 type simulate func(seed uint64) (failures, trace []string)

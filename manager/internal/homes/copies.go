@@ -82,7 +82,12 @@ func (f Finder) latest(name string) copies {
 	if written := lastWritten(all); written != nil {
 		return written
 	}
-	return where(where(all, isCurrent), f.s.Shared().HasSlot)
+	return where(where(all, isCurrent), f.hasSlots)
+}
+
+// hasSlots reports whether a slot uses the head of a branch, or has yet to follow it from an outdated copy.
+func (f Finder) hasSlots(head *swarmnet.VolumeCopy) bool {
+	return slices.ContainsFunc(f.s.Shared().Branch(head.Name, head.Branch), f.s.Shared().HasSlot)
 }
 
 // spreader returns a service that keeps a volume of this name on each of its nodes, or nil.

@@ -32,7 +32,7 @@ func (k seeker) apartFrom(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
 		return false
 	case o.Spec.SpreadsVolumes() && mayWrite(o, u.Name):
 		return true
-	case u.Writes && !mayWrite(o, u.Name), !u.Writes && k.hasWritingService(u.Name):
+	case u.Writes && !mayWrite(o, u.Name), !u.Writes && !k.hasOwnToRead(u.Name):
 		return false
 	case o.Spec.SpreadsVolumes():
 		return true
@@ -40,13 +40,19 @@ func (k seeker) apartFrom(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
 	return k.suiting(k.suiting(k.allNodes(), k.Spec), o.Spec.Task) == nil
 }
 
-func (f Finder) hasWritingService(name string) bool {
-	for s := range f.s.Shared().ServicesByVolume(name) {
+// hasOwnToRead reports whether no service writes to a volume, and the task misses no data on the nodes that it allows.
+func (k seeker) hasOwnToRead(name string) bool {
+	for s := range k.s.Shared().ServicesByVolume(name) {
 		if mayWrite(s, name) {
-			return true
+			return false
 		}
 	}
-	return false
+	data := where(k.s.Shared().Copies(name), withData)
+	hasHistory := func(c *swarmnet.VolumeCopy) bool { return c.Outdated || c.Lost() }
+	if slices.ContainsFunc(k.s.Shared().Copies(name), hasHistory) {
+		return false
+	}
+	return data == nil || slices.ContainsFunc(data, k.allowsCopy)
 }
 
 func (f Finder) allNodes() (ids []swarmnet.NodeID) {

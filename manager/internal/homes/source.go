@@ -140,7 +140,7 @@ func (f Finder) holds(head *swarmnet.VolumeCopy) bool {
 	if slices.ContainsFunc(f.s.Shared().Branch(head.Name, head.Branch), withData) {
 		return true
 	}
-	if f.s.Shared().HasSlot(head) && lastWritten(f.s.Shared().Copies(head.Name)) != nil {
+	if f.hasSlots(head) && lastWritten(f.s.Shared().Copies(head.Name)) != nil {
 		return true
 	}
 	for sl := range f.s.Shared().SlotsOn(head) {
