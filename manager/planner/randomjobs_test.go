@@ -24,12 +24,14 @@ func (c *cluster) do(format string, values ...any) {
 	c.command(&d)
 }
 
-func threeNodes(t *rapid.T) *cluster {
+func threeNodes(t *rapid.T) *cluster { return threeNodesUpTo(t, version.FeatureLevel) }
+
+func threeNodesUpTo(t *rapid.T, level int) *cluster {
 	c := newCluster(t)
 	for line := range strings.SplitSeq("init,node create n1,node create n2,node create n3", ",") {
 		c.do("%s", line)
 	}
-	c.do("raise %d", rapid.IntRange(4, version.FeatureLevel).Draw(t, "level"))
+	c.do("raise %d", rapid.IntRange(4, level).Draw(t, "level"))
 	return c
 }
 

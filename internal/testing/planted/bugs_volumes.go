@@ -19,8 +19,8 @@ func volumeBugs() []Bug {
 		Name: "volume-unheard", File: "manager/internal/homes/home.go",
 		Old:  "if n.VolumesPending &&",
 		New:  "if false &&",
-		Test: model,
-		Why:  "After a restore, a task starts before the nodes have said where its data is now.",
+		Test: Test{"manager/planner", "TestFirstUseAwaitsTheListsOfVolumes"},
+		Why:  "A task starts before the nodes have said where its data is.",
 	}, {
 		Name: "volume-bad-advice", File: "manager/internal/homes/advice.go",
 		Old:  "flags = \"--stop \"",

@@ -58,8 +58,8 @@ func TestMovesAreSafe(t *testing.T) {
 // TestVolumesAreSafe shows that the conditions of volumeModel hold through random commands of users, and outages.
 func TestVolumesAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithVolumes, few/2, []uint64{
-64, // a prune meets a database that is scaled to 0
-})
+		64, // a prune meets a database that is scaled to 0
+	})
 }
 
 type simulate func(seed uint64) (failures, trace []string)
