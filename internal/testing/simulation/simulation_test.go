@@ -52,6 +52,7 @@ func TestMovesAreSafe(t *testing.T) {
 		201423, // a waiting reader started empty when the last writer was removed
 		201647, // a restore repeated a release that was pending in its backup
 		202811, // a sandbox got no warning while a restored reader had yet to follow its volume
+		303623, // a release to the last copy of a volume parted a reader from its writer
 	})
 }
 

@@ -53,6 +53,7 @@ func (d *decision) takeAlong(s source) {
 	switch there, _ := d.k.s.Volume(s.Name, d.Node); {
 	case isEmpty && !s.Writes && there.Current():
 		return
+	case s.head.Outdated: // the others have no current copy to stay with
 	case !isFirstUse && g.staysBehind(d.Node, s.Writes && !d.k.job):
 		d.beginBranch(s.Name)
 		return
