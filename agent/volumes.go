@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -127,8 +126,7 @@ func (v *Volumes) store(c swarmnet.VolumeCopy) {
 // checkData returns an error if a workload would start without data that one of its volumes has had, or on a
 // folder that it has left.
 func (v *Volumes) checkData(t swarmnet.Task) error {
-	bound := slices.Contains(t.Spec.Placement.Constraints, binds.Constraint(t.Node))
-	if bound && t.Spec.Pinned() && t.Slot != 0 {
+	if binds.KeptOn(t.Spec, t.Node) && t.Spec.Pinned() && t.Slot != 0 {
 		for _, source := range binds.Written(t.Spec) {
 			if node := hostpath.LeftFor(v.a.cfg.volumeDir(), source); node != "" {
 				return binds.LeftError(t.SlotName(), source, node)

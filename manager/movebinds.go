@@ -48,7 +48,7 @@ func (m mover) chooseFolders(ctx context.Context, tasks []swarmnet.Task) {
 		n, _ := m.m.View().Node(id)
 		req := &pb.FindPathsRequest{Choose: true, LeftFor: leftFor, Time: timestamppb.Now()}
 		for _, t := range tasks {
-			if slices.Contains(t.Spec.Placement.Constraints, binds.Constraint(m.From)) {
+			if binds.KeptOn(t.Spec, m.From) {
 				req.Paths = append(req.Paths, binds.Written(t.Spec)...)
 			}
 		}

@@ -68,10 +68,15 @@ func Loose(s swarmnet.ServiceSpec) []string {
 // Constraint returns the constraint that keeps a service on a node.
 func Constraint(node swarmnet.NodeID) string { return "node.id==" + string(node) }
 
+// KeptOn reports whether a task has the Constraint for a node.
+func KeptOn(t swarmnet.TaskSpec, node swarmnet.NodeID) bool {
+	return slices.Contains(t.Placement.Constraints, Constraint(node))
+}
+
 // Node returns the node to which a deploy has constrained a service, or "".
 func Node(s swarmnet.ServiceSpec) swarmnet.NodeID {
 	node := swarmnet.NodeID(s.Labels[ownlabels.BindNode])
-	if !slices.Contains(s.Task.Placement.Constraints, Constraint(node)) {
+	if !KeptOn(s.Task, node) {
 		return ""
 	}
 	return node
