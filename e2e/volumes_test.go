@@ -74,7 +74,10 @@ func TestContainersFollowTheirVolumes(t *testing.T) {
 	t.Log("a sandbox on another node is warned, and doctor names the copy that it leaves")
 	const empty = "volume data is empty on n2: its data is on n3"
 	c.sh("n2", dockerAPI+"docker run --rm --dns 127.0.0.9 -v data:/d:ro "+witnessImage+" true 2>&1", empty)
-	c.sh("n2", "swarmnet run --rm -v data:/data"+inWitness+" -- touch /data/stray 2>&1", empty)
+	c.sh("n2", "swarmnet run -d --name stray -v data:/data"+inWitness+" -- sleep 1000 2>&1", empty)
+	// Its files are reported some seconds later, so a copy with a writer cannot be called empty.
+	c.awaitOutput("n2", "swarmnet run --rm -v data:/d:ro"+inWitness+" -- true 2>&1", "on n2 may be outdated")
+	c.sh("n2", "swarmnet exec stray touch /data/stray; swarmnet rm -f stray")
 	c.hasCopies("data", "n2=outdated n3=current")
 	c.scriptSays("n1", "swarmnet doctor", "volume data differs between")
 

@@ -117,7 +117,7 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 			f.Name(f.unheard()), name)
 	case others == nil:
 		return ""
-	case !own.MayHaveData():
+	case !own.MayHaveData() && !own.Writing: // a writer's first files are reported some seconds later
 		return fmt.Sprintf("volume %s is empty on %s: its data is on %s", name, f.Name(node), f.describe(others))
 	}
 	return fmt.Sprintf("volume %s on %s may be outdated: there is other data on %s",
