@@ -194,6 +194,9 @@ func (l *Loop[D]) apply(ctx context.Context, desired D) error {
 // Diff returns the changes that a pass would make now, without making them. ok is false if there is no desired state
 // yet.
 func (l *Loop[D]) Diff(ctx context.Context) (lines []string, ok bool, err error) {
+	// The desired state is read after the wait, during which a pass may apply a newer one.
+	l.applying.Lock()
+	defer l.applying.Unlock()
 	l.mu.Lock()
 	desired, ok := l.desired, l.status.Wanted != 0
 	l.mu.Unlock()
@@ -201,7 +204,7 @@ func (l *Loop[D]) Diff(ctx context.Context) (lines []string, ok bool, err error)
 		return nil, false, nil
 	}
 	ctx, p := plan.Dry(ctx)
-	err = l.apply(ctx, desired)
+	err = l.cfg.Apply(ctx, desired)
 	return p.Lines(), true, err
 }
 
