@@ -131,7 +131,7 @@ func TestE2EFlowsOnEveryWay(t *testing.T) {
 	c.unanswered(outside, inBothFamilies("n1", 8080)...)
 	want.add(webName(0), dbName, 80, "refused", 4)
 	want.add(out4, dbName, 80, "refused", 1).add(out6, dbName, 80, "refused", 1)
-	c.do("diff")
+	c.agree("n1")
 
 	// Nobody has asked for the last counters before the policy and the task go.
 	c.do("service update db --allow-all")
@@ -146,7 +146,7 @@ func TestE2EFlowsOnEveryWay(t *testing.T) {
 	c.flowsAre("--by-service -f to=db -f from=web -f from=outside -f verdict=accepted",
 		flowCounts{}.add("web", "db", 80, "accepted", 10).add("outside", "db", 80, "accepted", 6))
 	c.flowsAre("--since 0s", flowCounts{})
-	c.do("diff")
+	c.agree("n1")
 }
 
 // followFlows runs `flows --follow`, and returns a function that waits until its lines add up to some flows.
@@ -221,7 +221,7 @@ func TestE2EFlowsOverTime(t *testing.T) {
 	c.do("service update db --label-add all-nodes-know=off")
 	visit("second")
 	c.says("n1", "flows", 0, "node n2: nothing is counted: its daemon runs with --flows off")
-	c.do("diff")
+	c.agree("n1")
 }
 
 // TestE2ESuggestedPolicy shows that the suggested flags admit the clients seen, and no others.
