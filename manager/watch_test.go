@@ -256,7 +256,11 @@ func (f *follower) position() (since uint64, remaining uint32) {
 func (f *follower) upToDate() bool {
 	since, remaining := f.position()
 	events, _, _, err := f.Changes(f.Retained())
-	return err == nil && remaining == 0 && (len(events) == 0 || events[len(events)-1].Revision <= since)
+	newest := f.Retained() // a large revision can empty the ring
+	if len(events) > 0 {
+		newest = events[len(events)-1].Revision
+	}
+	return err == nil && remaining == 0 && newest <= since
 }
 
 // follow receives events, at most a given number, and is then cut off. If they are no longer retained, it lists again.
@@ -352,7 +356,7 @@ func (f *follower) compare(t *rapid.T, revision uint64, whole bool) {
 // managers have at each revision.
 func TestFollow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		room := rapid.SampledFrom([]int{20, 10_000}).Draw(t, "events kept")
+		room := rapid.SampledFrom([]int{4, 20, 10_000}).Draw(t, "events kept")
 		f := &follower{alone: newAlone(t, newRing[state.Event](room, 1<<20, 0))}
 		for range rapid.IntRange(0, 30).Draw(t, "changes before") {
 			f.change(t)
