@@ -94,6 +94,8 @@ func TestE2EMetrics(t *testing.T) {
 	c.resolve("box", "box")
 	c.agree("n2")
 	c.damage("n2", "flush-tables", everywhere)
+	c.agree("n2")
+	c.answers(web("n1")) // the counters of the earlier connections may all have been in those tables
 	sums := c.awaitMetrics(threeNodes,
 		"raft_is_leader = 1", "raft_has_quorum = 3", "raft_disk_full = 0", "raft_leader_changes_total > 2",
 		"raft_applied_index > 30", "raft_sync_duration_seconds_count > 30",
@@ -107,6 +109,7 @@ func TestE2EMetrics(t *testing.T) {
 		`sandboxes{state="running"} = 4`, `dns_queries_total{result="local"} > 0`, "drift_repaired_total > 0",
 		`reconcile_duration_seconds_count{part="sandboxes"} > 3`, `reconcile_failures{part="networks"} = 0`,
 		`conntrack_entries{namespace="host"} > 0`, `conntrack_entries{namespace="fabric"} > 0`,
+		`flow_connections_total{from="(outside)",to="web",verdict="accepted"} > 0`,
 		`network_packets_dropped_total{network="app",direction="transmit"} > -1`)
 	for _, d := range metrics.Catalog {
 		if !strings.Contains(fmt.Sprint(sums), d.Name) {
