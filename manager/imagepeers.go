@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
 	"github.com/swarmnet/swarmnet/internal/relay"
 	"github.com/swarmnet/swarmnet/manager/internal/fanout"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -22,7 +23,7 @@ func sharesImages(n swarmnet.Node) bool {
 	return n.Description.Containerd != "" && n.Description.FeatureLevel >= swarmnet.VolumeLevel
 }
 
-// copiesOf asks all nodes for some images. The managers store nothing about them.
+// copiesOf asks all nodes for some images.
 func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout time.Duration) *pb.ImageCopies {
 	out := &pb.ImageCopies{}
 	var nodes []swarmnet.Node
@@ -71,6 +72,9 @@ func (s *relayServer) mayHave(ctx context.Context, image string) error {
 			return nil
 		}
 	}
+	if tag, _ := s.m.View().ImageTag(ref); imagetags.Means(tag, ref.Digest) && mayRead(s.m.View(), tag, p.Node) {
+		return nil
+	}
 	return status.Errorf(codes.NotFound, "no task of this node has the image %s", ref.Short())
 }
 
@@ -79,13 +83,18 @@ func (s *relayServer) FindImage(ctx context.Context, req *pb.ObjectRef) (*pb.Ima
 		return nil, err
 	}
 	find := func() (any, error) {
-		return s.copiesOf(context.WithoutCancel(ctx), []string{req.GetRef()}, 3*time.Second), nil
+		return s.copiesOf(context.WithoutCancel(ctx), []string{req.GetRef()}, copiesTimeout), nil
 	}
 	if !rpcauth.Peer(ctx).IsNode() { // a user may have loaded it since the last round began
 		s.finding.Forget(req.GetRef())
 	}
 	found, _, _ := s.finding.Do(req.GetRef(), find)
-	return found.(*pb.ImageCopies), nil
+	copies := found.(*pb.ImageCopies)
+	if ref, _ := swarmnet.ParseImage(req.GetRef()); ref.Digest == "" && rpcauth.Peer(ctx).IsNode() {
+		tag, _ := s.m.View().ImageTag(ref)
+		return &pb.ImageCopies{Copies: imagetags.Facts{Tag: tag, Found: copies}.Offers()}, nil
+	}
+	return copies, nil
 }
 
 func (s *relayServer) FetchBlob(req *pb.BlobRequest, client pb.Relay_FetchBlobServer) error {

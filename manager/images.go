@@ -37,5 +37,14 @@ func (s imageUseServer) NamedImages(ctx context.Context, req *pb.ImageKeys) (*pb
 			named[ref.Key()] = true
 		}
 	}
-	return &pb.ImageKeys{Keys: slices.DeleteFunc(req.GetKeys(), func(key string) bool { return !named[key] })}, nil
+	recorded := map[string]bool{}
+	for tag := range v.ImageTags() {
+		for _, load := range tag.Loads {
+			recorded[load.Digest] = true
+		}
+	}
+	among := func(set map[string]bool) []string {
+		return slices.DeleteFunc(slices.Clone(req.GetKeys()), func(key string) bool { return !set[key] })
+	}
+	return &pb.ImageKeys{Keys: among(named), Recorded: among(recorded)}, nil
 }

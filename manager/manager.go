@@ -247,6 +247,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	pb.RegisterAutolockServer(s, m.AutolockServer())
 	pb.RegisterDiagnosisServer(s, m.DiagnosisServer())
 	pb.RegisterDispatcherServer(s, m.dispatcher)
+	pb.RegisterImageTagsServer(s, m.ImageTagsServer())
 	pb.RegisterImageUseServer(s, m.ImageUseServer())
 	pb.RegisterPresenceServer(s, m.dispatcher.PresenceServer())
 	pb.RegisterRaftMembershipServer(s, membershipServer{m: m})

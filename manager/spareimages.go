@@ -16,7 +16,7 @@ import (
 // The pause between two counts doubles from the first of these to the second, until images or nodes change.
 const leastSparePause, mostSparePause = 2 * time.Second, 10 * time.Minute
 
-// keepSpareImages makes sure that two nodes have each image of a service, until ctx ends.
+// keepSpareImages makes sure that two nodes have each image of a service or its rollback, until ctx ends.
 func (s *relayServer) keepSpareImages(ctx context.Context) error {
 	defer s.keepers.Clear()
 	var last []string
@@ -52,8 +52,10 @@ func (s *relayServer) imagesAndKeepers() (images map[string]swarmnet.Placement, 
 	v := s.m.View().Shared()
 	images = map[string]swarmnet.Placement{}
 	for service := range v.Services() {
-		if t := &service.Spec.Task; t.Container != nil && !service.Removing {
-			images[t.Image()] = t.Placement
+		for _, spec := range []*swarmnet.ServiceSpec{service.Previous, &service.Spec} {
+			if spec != nil && spec.Task.Container != nil && !service.Removing {
+				images[spec.Task.Image()] = spec.Task.Placement
+			}
 		}
 	}
 	for n := range v.Nodes() {

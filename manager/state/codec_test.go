@@ -33,6 +33,7 @@ func everyCommand() []Command {
 		AnnounceStop{node, 3, true}, AwaitNode{node}, GiveUpTask{task, time.Unix(5, 0).UTC()},
 		ReleaseSlot{service, 2, node, true, &DecideVolumes{Node: node}}, ForgetVolume{"data", node},
 		DecideVolumes{node, []VolumeChoice{{"data", "db.1#7", 7}}, []string{"s.1"}, service},
+		PutImageTag{swarmnet.ImageTag{Name: "app:1", Loads: []swarmnet.ImageLoad{{Nodes: []swarmnet.NodeID{node}}}}},
 		RebalanceService{service, []swarmnet.TaskID{task}},
 		PutSecret{swarmnet.Secret{Name: "a", Versions: []swarmnet.SecretVersion{{ID: "v", Data: []byte{0}}}},
 			true, true, []string{"a=b"}},
@@ -112,7 +113,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 71 {
+	if len(seen) != len(in.Commands) || len(seen) != 72 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

@@ -129,6 +129,8 @@ type (
 		Carried []string           // ids of the slots that go along
 		Reserve swarmnet.ServiceID // a new service whose first slot gets the volumes, before it has a task
 	}
+	// PutImageTag replaces the record of a tag, if that still has the Meta of Tag. One without any digest is removed.
+	PutImageTag struct{ Tag swarmnet.ImageTag }
 	// ForgetVolume gives up a copy that is lost, or whose node was removed.
 	ForgetVolume struct {
 		Name string

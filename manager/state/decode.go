@@ -143,6 +143,8 @@ func (d *decoding) command(m *pb.Command) Command {
 		return EndMove{swarmnet.NodeID(c.EndMove.GetFrom()), c.EndMove.GetGeneration(), c.EndMove.GetArrived()}
 	case *pb.Command_DecideVolumes:
 		return decodeDecision(c.DecideVolumes)
+	case *pb.Command_PutImageTag:
+		return PutImageTag{got[swarmnet.ImageTag](d)(wire.ImageTagFromProto(c.PutImageTag.GetTag()))}
 	case *pb.Command_ForgetVolume:
 		return ForgetVolume{c.ForgetVolume.GetName(), swarmnet.NodeID(c.ForgetVolume.GetNode())}
 	case *pb.Command_ConfirmNode:

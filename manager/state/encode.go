@@ -149,6 +149,8 @@ func encodeCommand(c Command) (*pb.Command, error) {
 			From: string(c.From), Generation: c.Generation, Arrived: c.Arrived}}
 	case DecideVolumes:
 		m.Command = &pb.Command_DecideVolumes{DecideVolumes: encodeDecision(&c)}
+	case PutImageTag:
+		m.Command = &pb.Command_PutImageTag{PutImageTag: &pb.PutImageTag{Tag: wire.ImageTagToProto(c.Tag)}}
 	case ForgetVolume:
 		m.Command = &pb.Command_ForgetVolume{ForgetVolume: &pb.ForgetVolume{Name: c.Name, Node: string(c.Node)}}
 	case ConfirmNode:

@@ -20,6 +20,7 @@ const (
 	KindSlot      Kind = "slot"
 	KindFloating  Kind = "address"
 	KindVolume    Kind = "volume"
+	KindImage     Kind = "image"
 	KindSecret    Kind = "secret" // configs and logins are stored as such, too; their events have their own kinds
 )
 
@@ -36,6 +37,7 @@ type objects struct {
 	secrets    table[*item[swarmnet.Secret]]
 	floating   table[*item[swarmnet.FloatingAddress]]
 	volumes    table[*item[swarmnet.VolumeCopy]]
+	imageTags  table[*item[swarmnet.ImageTag]]
 }
 
 // kinds describes the stored kinds, in the order of a snapshot. Networks precede the objects that hold their addresses.
@@ -117,5 +119,12 @@ var kinds = []kind{
 		key:     func(v *swarmnet.VolumeCopy) (string, *swarmnet.Meta) { return v.ID, &v.Meta },
 		title:   func(v swarmnet.VolumeCopy) string { return v.Name },
 		entries: volumeEntries,
+	},
+	&kindOf[swarmnet.ImageTag, *pb.ImageTag]{
+		name: KindImage, to: wire.ImageTagToProto, from: wire.ImageTagFromProto,
+		table:    func(s *State) *table[*item[swarmnet.ImageTag]] { return &s.imageTags },
+		key:      func(v *swarmnet.ImageTag) (string, *swarmnet.Meta) { return v.ID, &v.Meta },
+		title:    func(v swarmnet.ImageTag) string { return v.Name },
+		settings: []string{"Loads", "Readers"},
 	},
 }

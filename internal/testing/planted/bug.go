@@ -26,7 +26,7 @@ func bugs() []Bug {
 	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
 		agentBugs(), simulationBugs(),
 		volumeBugs(), boundBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
-		flowBugs(), guardBugs())
+		flowBugs(), guardBugs(), imageBugs())
 }
 
 // plant returns the source with the bug.

@@ -92,7 +92,7 @@ func (c change) topics(r state.Ref) {
 		c.emit(Volumes)
 	case state.KindSecret:
 		c.emit(Secrets)
-	case state.KindAdminCert, state.KindFloating:
+	case state.KindAdminCert, state.KindFloating, state.KindImage:
 	default:
 		c.emit(everything)
 	}

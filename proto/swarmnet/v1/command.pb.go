@@ -175,6 +175,7 @@ type Command struct {
 	//	*Command_GiveUpTask
 	//	*Command_DecideVolumes
 	//	*Command_ForgetVolume
+	//	*Command_PutImageTag
 	//	*Command_CreateAttachment
 	//	*Command_RemoveAttachment
 	//	*Command_ReportUse
@@ -802,6 +803,15 @@ func (x *Command) GetForgetVolume() *ForgetVolume {
 	return nil
 }
 
+func (x *Command) GetPutImageTag() *PutImageTag {
+	if x != nil {
+		if x, ok := x.Command.(*Command_PutImageTag); ok {
+			return x.PutImageTag
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetCreateAttachment() *CreateAttachment {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateAttachment); ok {
@@ -1149,6 +1159,10 @@ type Command_ForgetVolume struct {
 	ForgetVolume *ForgetVolume `protobuf:"bytes,161,opt,name=forget_volume,json=forgetVolume,proto3,oneof"`
 }
 
+type Command_PutImageTag struct {
+	PutImageTag *PutImageTag `protobuf:"bytes,170,opt,name=put_image_tag,json=putImageTag,proto3,oneof"`
+}
+
 type Command_CreateAttachment struct {
 	CreateAttachment *CreateAttachment `protobuf:"bytes,60,opt,name=create_attachment,json=createAttachment,proto3,oneof"`
 }
@@ -1313,6 +1327,8 @@ func (*Command_GiveUpTask) isCommand_Command() {}
 func (*Command_DecideVolumes) isCommand_Command() {}
 
 func (*Command_ForgetVolume) isCommand_Command() {}
+
+func (*Command_PutImageTag) isCommand_Command() {}
 
 func (*Command_CreateAttachment) isCommand_Command() {}
 
@@ -2990,6 +3006,50 @@ func (x *ForgetVolume) GetNode() string {
 	return ""
 }
 
+type PutImageTag struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tag           *ImageTag              `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutImageTag) Reset() {
+	*x = PutImageTag{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutImageTag) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutImageTag) ProtoMessage() {}
+
+func (x *PutImageTag) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutImageTag.ProtoReflect.Descriptor instead.
+func (*PutImageTag) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *PutImageTag) GetTag() *ImageTag {
+	if x != nil {
+		return x.Tag
+	}
+	return nil
+}
+
 type RebalanceService struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -3000,7 +3060,7 @@ type RebalanceService struct {
 
 func (x *RebalanceService) Reset() {
 	*x = RebalanceService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +3072,7 @@ func (x *RebalanceService) String() string {
 func (*RebalanceService) ProtoMessage() {}
 
 func (x *RebalanceService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +3085,7 @@ func (x *RebalanceService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceService.ProtoReflect.Descriptor instead.
 func (*RebalanceService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RebalanceService) GetId() string {
@@ -3055,7 +3115,7 @@ type PutSecret struct {
 
 func (x *PutSecret) Reset() {
 	*x = PutSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +3127,7 @@ func (x *PutSecret) String() string {
 func (*PutSecret) ProtoMessage() {}
 
 func (x *PutSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3140,7 @@ func (x *PutSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecret.ProtoReflect.Descriptor instead.
 func (*PutSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PutSecret) GetSecret() *Secret {
@@ -3121,7 +3181,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3133,7 +3193,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3146,7 +3206,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -3175,7 +3235,7 @@ type UpdateFloating struct {
 
 func (x *UpdateFloating) Reset() {
 	*x = UpdateFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3247,7 @@ func (x *UpdateFloating) String() string {
 func (*UpdateFloating) ProtoMessage() {}
 
 func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3260,7 @@ func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloating.ProtoReflect.Descriptor instead.
 func (*UpdateFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateFloating) GetId() string {
@@ -3235,7 +3295,7 @@ type MoveFloating struct {
 
 func (x *MoveFloating) Reset() {
 	*x = MoveFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3247,7 +3307,7 @@ func (x *MoveFloating) String() string {
 func (*MoveFloating) ProtoMessage() {}
 
 func (x *MoveFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3260,7 +3320,7 @@ func (x *MoveFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloating.ProtoReflect.Descriptor instead.
 func (*MoveFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MoveFloating) GetId() string {
@@ -3289,7 +3349,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3361,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3374,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BeginMove) GetVolumes() []string {
@@ -3356,7 +3416,7 @@ type EndMove struct {
 
 func (x *EndMove) Reset() {
 	*x = EndMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3368,7 +3428,7 @@ func (x *EndMove) String() string {
 func (*EndMove) ProtoMessage() {}
 
 func (x *EndMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3381,7 +3441,7 @@ func (x *EndMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMove.ProtoReflect.Descriptor instead.
 func (*EndMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *EndMove) GetFrom() string {
@@ -3417,7 +3477,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3489,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3502,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReportVolumes) GetNode() string {
@@ -3484,7 +3544,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3556,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3569,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -3544,7 +3604,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3556,7 +3616,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3569,7 +3629,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -3596,7 +3656,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3668,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3681,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -3648,7 +3708,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3660,7 +3720,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3673,7 +3733,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -3704,7 +3764,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3716,7 +3776,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3729,7 +3789,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -3774,7 +3834,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3786,7 +3846,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3799,7 +3859,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -3848,7 +3908,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3920,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +3933,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -3907,7 +3967,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +3979,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +3992,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -3966,7 +4026,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3978,7 +4038,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3991,7 +4051,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -4041,7 +4101,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4113,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4126,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -4131,7 +4191,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4143,7 +4203,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4156,7 +4216,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -4191,7 +4251,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4203,7 +4263,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4216,7 +4276,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -4249,7 +4309,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4321,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4334,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -4314,7 +4374,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4326,7 +4386,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4339,7 +4399,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -4404,6 +4464,7 @@ type SnapshotItem struct {
 	//	*SnapshotItem_Secret
 	//	*SnapshotItem_Floating
 	//	*SnapshotItem_Volume
+	//	*SnapshotItem_ImageTag
 	Item          isSnapshotItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4411,7 +4472,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4423,7 +4484,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4436,7 +4497,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -4581,6 +4642,15 @@ func (x *SnapshotItem) GetVolume() *VolumeCopy {
 	return nil
 }
 
+func (x *SnapshotItem) GetImageTag() *ImageTag {
+	if x != nil {
+		if x, ok := x.Item.(*SnapshotItem_ImageTag); ok {
+			return x.ImageTag
+		}
+	}
+	return nil
+}
+
 type isSnapshotItem_Item interface {
 	isSnapshotItem_Item()
 }
@@ -4645,6 +4715,10 @@ type SnapshotItem_Volume struct {
 	Volume *VolumeCopy `protobuf:"bytes,15,opt,name=volume,proto3,oneof"`
 }
 
+type SnapshotItem_ImageTag struct {
+	ImageTag *ImageTag `protobuf:"bytes,16,opt,name=image_tag,json=imageTag,proto3,oneof"`
+}
+
 func (*SnapshotItem_Header) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Cluster) isSnapshotItem_Item() {}
@@ -4675,6 +4749,8 @@ func (*SnapshotItem_Floating) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Volume) isSnapshotItem_Item() {}
 
+func (*SnapshotItem_ImageTag) isSnapshotItem_Item() {}
+
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Feature level of the cluster.
@@ -4691,7 +4767,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4703,7 +4779,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4716,7 +4792,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -4764,7 +4840,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4776,7 +4852,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4789,7 +4865,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -4839,7 +4915,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4851,7 +4927,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4864,7 +4940,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -4900,7 +4976,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4912,7 +4988,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4925,7 +5001,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -4946,14 +5022,14 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdb\x01\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/imagetags.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdb\x01\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
 	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\x12'\n" +
 	"\n" +
-	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\xc0$\n" +
+	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\x87%\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -5032,7 +5108,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\fgive_up_task\x189 \x01(\v2\x17.swarmnet.v1.GiveUpTaskB\x04\x90\xb5\x18\x04H\x00R\n" +
 	"giveUpTask\x12J\n" +
 	"\x0edecide_volumes\x18\xa0\x01 \x01(\v2\x1a.swarmnet.v1.DecideVolumesB\x04\x90\xb5\x18\x06H\x00R\rdecideVolumes\x12G\n" +
-	"\rforget_volume\x18\xa1\x01 \x01(\v2\x19.swarmnet.v1.ForgetVolumeB\x04\x90\xb5\x18\x06H\x00R\fforgetVolume\x12L\n" +
+	"\rforget_volume\x18\xa1\x01 \x01(\v2\x19.swarmnet.v1.ForgetVolumeB\x04\x90\xb5\x18\x06H\x00R\fforgetVolume\x12E\n" +
+	"\rput_image_tag\x18\xaa\x01 \x01(\v2\x18.swarmnet.v1.PutImageTagB\x04\x90\xb5\x18\x06H\x00R\vputImageTag\x12L\n" +
 	"\x11create_attachment\x18< \x01(\v2\x1d.swarmnet.v1.CreateAttachmentH\x00R\x10createAttachment\x12L\n" +
 	"\x11remove_attachment\x18= \x01(\v2\x1d.swarmnet.v1.RemoveAttachmentH\x00R\x10removeAttachment\x12=\n" +
 	"\n" +
@@ -5155,7 +5232,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\"6\n" +
 	"\fForgetVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"8\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"6\n" +
+	"\vPutImageTag\x12'\n" +
+	"\x03tag\x18\x01 \x01(\v2\x15.swarmnet.v1.ImageTagR\x03tag\"8\n" +
 	"\x10RebalanceService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"\x9c\x01\n" +
@@ -5263,7 +5342,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\"\xa5\x06\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\xe1\x06\n" +
 	"\fSnapshotItem\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.swarmnet.v1.SnapshotHeaderH\x00R\x06header\x120\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\acluster\x12'\n" +
@@ -5281,7 +5360,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x04slot\x18\f \x01(\v2\x11.swarmnet.v1.SlotB\x04\x90\xb5\x18\x04H\x00R\x04slot\x123\n" +
 	"\x06secret\x18\r \x01(\v2\x13.swarmnet.v1.SecretB\x04\x90\xb5\x18\x04H\x00R\x06secret\x12@\n" +
 	"\bfloating\x18\x0e \x01(\v2\x1c.swarmnet.v1.FloatingAddressB\x04\x90\xb5\x18\x04H\x00R\bfloating\x127\n" +
-	"\x06volume\x18\x0f \x01(\v2\x17.swarmnet.v1.VolumeCopyB\x04\x90\xb5\x18\x05H\x00R\x06volumeB\x06\n" +
+	"\x06volume\x18\x0f \x01(\v2\x17.swarmnet.v1.VolumeCopyB\x04\x90\xb5\x18\x05H\x00R\x06volume\x12:\n" +
+	"\timage_tag\x18\x10 \x01(\v2\x15.swarmnet.v1.ImageTagB\x04\x90\xb5\x18\x06H\x00R\bimageTagB\x06\n" +
 	"\x04item\"\x82\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -5315,7 +5395,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -5347,85 +5427,87 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*DecideVolumes)(nil),         // 27: swarmnet.v1.DecideVolumes
 	(*VolumeChoice)(nil),          // 28: swarmnet.v1.VolumeChoice
 	(*ForgetVolume)(nil),          // 29: swarmnet.v1.ForgetVolume
-	(*RebalanceService)(nil),      // 30: swarmnet.v1.RebalanceService
-	(*PutSecret)(nil),             // 31: swarmnet.v1.PutSecret
-	(*RemoveSecret)(nil),          // 32: swarmnet.v1.RemoveSecret
-	(*UpdateFloating)(nil),        // 33: swarmnet.v1.UpdateFloating
-	(*MoveFloating)(nil),          // 34: swarmnet.v1.MoveFloating
-	(*BeginMove)(nil),             // 35: swarmnet.v1.BeginMove
-	(*EndMove)(nil),               // 36: swarmnet.v1.EndMove
-	(*ReportVolumes)(nil),         // 37: swarmnet.v1.ReportVolumes
-	(*ReportFloating)(nil),        // 38: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 39: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 40: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 41: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 42: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 43: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 44: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 45: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 46: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 47: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 48: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 49: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 50: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 51: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 52: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 53: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 54: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 55: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 56: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 57: google.protobuf.Timestamp
-	(*Origin)(nil),                // 58: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 59: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 60: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 61: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 62: swarmnet.v1.Node
-	(*Network)(nil),               // 63: swarmnet.v1.Network
-	(*Service)(nil),               // 64: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 65: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 66: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 67: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 68: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 69: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 70: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 71: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 72: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 73: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 74: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 75: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 76: swarmnet.v1.PeerPath
-	(*Prefix)(nil),                // 77: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 78: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 79: swarmnet.v1.IPAMConfig
-	(*ServiceSpec)(nil),           // 80: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 81: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 82: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 83: swarmnet.v1.UpdateStatus
-	(*Secret)(nil),                // 84: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 85: swarmnet.v1.FloatingSpec
-	(*VolumeReport)(nil),          // 86: swarmnet.v1.VolumeReport
-	(*FloatingReport)(nil),        // 87: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 88: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 89: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 90: swarmnet.v1.TaskStatus
-	(*Cause)(nil),                 // 91: swarmnet.v1.Cause
-	(*NetworkAttachment)(nil),     // 92: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 93: google.protobuf.Duration
-	(*Slot)(nil),                  // 94: swarmnet.v1.Slot
-	(*VolumeCopy)(nil),            // 95: swarmnet.v1.VolumeCopy
+	(*PutImageTag)(nil),           // 30: swarmnet.v1.PutImageTag
+	(*RebalanceService)(nil),      // 31: swarmnet.v1.RebalanceService
+	(*PutSecret)(nil),             // 32: swarmnet.v1.PutSecret
+	(*RemoveSecret)(nil),          // 33: swarmnet.v1.RemoveSecret
+	(*UpdateFloating)(nil),        // 34: swarmnet.v1.UpdateFloating
+	(*MoveFloating)(nil),          // 35: swarmnet.v1.MoveFloating
+	(*BeginMove)(nil),             // 36: swarmnet.v1.BeginMove
+	(*EndMove)(nil),               // 37: swarmnet.v1.EndMove
+	(*ReportVolumes)(nil),         // 38: swarmnet.v1.ReportVolumes
+	(*ReportFloating)(nil),        // 39: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 40: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 41: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 42: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 43: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 44: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 45: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 46: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 47: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 48: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 49: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 50: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 51: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 52: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 53: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 54: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 55: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 56: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 57: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 58: google.protobuf.Timestamp
+	(*Origin)(nil),                // 59: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 60: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 61: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 62: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 63: swarmnet.v1.Node
+	(*Network)(nil),               // 64: swarmnet.v1.Network
+	(*Service)(nil),               // 65: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 66: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 67: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 68: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 69: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 70: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 71: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 72: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 73: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 74: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 75: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 76: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 77: swarmnet.v1.PeerPath
+	(*Prefix)(nil),                // 78: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 79: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 80: swarmnet.v1.IPAMConfig
+	(*ServiceSpec)(nil),           // 81: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 82: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 83: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 84: swarmnet.v1.UpdateStatus
+	(*ImageTag)(nil),              // 85: swarmnet.v1.ImageTag
+	(*Secret)(nil),                // 86: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 87: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 88: swarmnet.v1.VolumeReport
+	(*FloatingReport)(nil),        // 89: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 90: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 91: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 92: swarmnet.v1.TaskStatus
+	(*Cause)(nil),                 // 93: swarmnet.v1.Cause
+	(*NetworkAttachment)(nil),     // 94: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 95: google.protobuf.Duration
+	(*Slot)(nil),                  // 96: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 97: swarmnet.v1.VolumeCopy
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	57,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	58,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	58,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	59,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	60,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	59,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	60,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	61,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,   // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,   // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	61,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	62,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,   // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,   // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	62,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	63,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,   // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,   // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,   // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -5438,103 +5520,106 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18,  // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14,  // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16,  // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	63,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	64,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19,  // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
 	20,  // 25: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
 	21,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
-	64,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	65,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	22,  // 28: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
 	23,  // 29: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
 	24,  // 30: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
 	25,  // 31: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
 	26,  // 32: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
-	30,  // 33: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	31,  // 34: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
-	32,  // 35: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	65,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
-	33,  // 37: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
-	34,  // 38: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	38,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
-	37,  // 40: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
-	35,  // 41: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
-	36,  // 42: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
-	66,  // 43: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	40,  // 44: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	41,  // 45: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	42,  // 46: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	43,  // 47: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	44,  // 48: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	39,  // 49: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	31,  // 33: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
+	32,  // 34: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
+	33,  // 35: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
+	66,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	34,  // 37: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
+	35,  // 38: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
+	39,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	38,  // 40: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
+	36,  // 41: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
+	37,  // 42: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
+	67,  // 43: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	41,  // 44: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	42,  // 45: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	43,  // 46: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	44,  // 47: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	45,  // 48: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	40,  // 49: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
 	27,  // 50: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
 	29,  // 51: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
-	47,  // 52: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	48,  // 53: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	45,  // 54: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	49,  // 55: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	67,  // 56: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,   // 57: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	60,  // 58: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	68,  // 59: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	62,  // 60: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	69,  // 61: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	70,  // 62: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	71,  // 63: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	71,  // 64: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	72,  // 65: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	68,  // 66: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	73,  // 67: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	74,  // 68: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	75,  // 69: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	76,  // 70: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
-	57,  // 71: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	77,  // 72: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	78,  // 73: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	79,  // 74: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	77,  // 75: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	77,  // 76: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	80,  // 77: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	81,  // 78: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	82,  // 79: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	83,  // 80: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	27,  // 81: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	28,  // 82: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	84,  // 83: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	85,  // 84: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	86,  // 85: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	87,  // 86: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	57,  // 87: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	88,  // 88: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	89,  // 89: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	90,  // 90: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	91,  // 91: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	46,  // 92: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	66,  // 93: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	88,  // 94: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	92,  // 95: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	93,  // 96: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	92,  // 97: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	51,  // 98: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	53,  // 99: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	59,  // 100: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	62,  // 101: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	63,  // 102: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	64,  // 103: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	66,  // 104: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	88,  // 105: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	54,  // 106: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	55,  // 107: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	56,  // 108: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	67,  // 109: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	94,  // 110: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	84,  // 111: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	65,  // 112: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	95,  // 113: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	50,  // 114: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	115, // [115:115] is the sub-list for method output_type
-	115, // [115:115] is the sub-list for method input_type
-	115, // [115:115] is the sub-list for extension type_name
-	115, // [115:115] is the sub-list for extension extendee
-	0,   // [0:115] is the sub-list for field type_name
+	30,  // 52: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
+	48,  // 53: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	49,  // 54: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	46,  // 55: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	50,  // 56: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	68,  // 57: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,   // 58: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	61,  // 59: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	69,  // 60: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	63,  // 61: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	70,  // 62: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	71,  // 63: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	72,  // 64: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	72,  // 65: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	73,  // 66: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	69,  // 67: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	74,  // 68: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	75,  // 69: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	76,  // 70: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	77,  // 71: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
+	58,  // 72: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	78,  // 73: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	79,  // 74: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	80,  // 75: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	78,  // 76: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	78,  // 77: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	81,  // 78: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	82,  // 79: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	83,  // 80: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	84,  // 81: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	27,  // 82: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	28,  // 83: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	85,  // 84: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	86,  // 85: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	87,  // 86: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	88,  // 87: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	89,  // 88: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	58,  // 89: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	90,  // 90: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	91,  // 91: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	92,  // 92: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	93,  // 93: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	47,  // 94: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	67,  // 95: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	90,  // 96: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	94,  // 97: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	95,  // 98: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	94,  // 99: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	52,  // 100: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	54,  // 101: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	60,  // 102: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	63,  // 103: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	64,  // 104: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	65,  // 105: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	67,  // 106: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	90,  // 107: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	55,  // 108: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	56,  // 109: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	57,  // 110: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	68,  // 111: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	96,  // 112: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	86,  // 113: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	66,  // 114: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	97,  // 115: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	85,  // 116: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	51,  // 117: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	118, // [118:118] is the sub-list for method output_type
+	118, // [118:118] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -5544,6 +5629,7 @@ func file_swarmnet_v1_command_proto_init() {
 	}
 	file_swarmnet_v1_access_proto_init()
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_imagetags_proto_init()
 	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
@@ -5613,6 +5699,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_GiveUpTask)(nil),
 		(*Command_DecideVolumes)(nil),
 		(*Command_ForgetVolume)(nil),
+		(*Command_PutImageTag)(nil),
 		(*Command_CreateAttachment)(nil),
 		(*Command_RemoveAttachment)(nil),
 		(*Command_ReportUse)(nil),
@@ -5623,7 +5710,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[52].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[53].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -5639,6 +5726,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*SnapshotItem_Secret)(nil),
 		(*SnapshotItem_Floating)(nil),
 		(*SnapshotItem_Volume)(nil),
+		(*SnapshotItem_ImageTag)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5646,7 +5734,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3141,7 +3141,8 @@ type Event struct {
 	// Time of the change.
 	At *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
 	// Type of the object: "cluster", "node", "network", "service", "task", "endpoint", "slot", "secret", "config",
-	// "login", "volume", "address" or "admin-cert". In events of a single node: "node", "network" or "sandbox".
+	// "login", "volume", "address", "image" or "admin-cert". In events of a single node: "node", "network" or
+	// "sandbox".
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// "create", "update" or "remove". In events of a single node also "start", "stop", "die", "rename", "connect",
 	// "disconnect", "health_status", and "drift" if the node has repaired its kernel state.

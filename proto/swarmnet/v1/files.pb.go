@@ -453,9 +453,15 @@ func (x *TagImageRequest) GetName() string {
 	return ""
 }
 
-// TagImageResponse has no fields.
+// TagImageResponse describes the image that has got the name.
 type TagImageResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Digest of its index or manifest.
+	Digest string `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Each as OS/ARCHITECTURE.
+	Platforms []string `protobuf:"bytes,2,rep,name=platforms,proto3" json:"platforms,omitempty"`
+	// Set if the name means another image in the cluster.
+	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -488,6 +494,27 @@ func (x *TagImageResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use TagImageResponse.ProtoReflect.Descriptor instead.
 func (*TagImageResponse) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_files_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *TagImageResponse) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *TagImageResponse) GetPlatforms() []string {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
+}
+
+func (x *TagImageResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 // SaveImagesRequest names images.
@@ -568,8 +595,11 @@ const file_swarmnet_v1_files_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"7\n" +
 	"\x0fTagImageRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\x12\n" +
-	"\x10TagImageResponse\"'\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"b\n" +
+	"\x10TagImageResponse\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x1c\n" +
+	"\tplatforms\x18\x02 \x03(\tR\tplatforms\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\"'\n" +
 	"\x11SaveImagesRequest\x12\x12\n" +
 	"\x04refs\x18\x01 \x03(\tR\x04refsB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 

@@ -26,7 +26,9 @@ const (
 type ImageKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each is a digest, or REGISTRY/PATH:TAG for specs without one.
-	Keys          []string `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys []string `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	// In a response: those of the request that are the digest of a recorded tag.
+	Recorded      []string `protobuf:"bytes,2,rep,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -64,6 +66,13 @@ func (*ImageKeys) Descriptor() ([]byte, []int) {
 func (x *ImageKeys) GetKeys() []string {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *ImageKeys) GetRecorded() []string {
+	if x != nil {
+		return x.Recorded
 	}
 	return nil
 }
@@ -565,7 +574,9 @@ type ResolveImageResponse struct {
 	// Cause.code of registry_error, or empty.
 	RegistryCause string `protobuf:"bytes,5,opt,name=registry_cause,json=registryCause,proto3" json:"registry_cause,omitempty"`
 	// Paths that the image declares with VOLUME. Absent: not requested, or unknown.
-	Volumes       *VolumeNames `protobuf:"bytes,6,opt,name=volumes,proto3" json:"volumes,omitempty"`
+	Volumes *VolumeNames `protobuf:"bytes,6,opt,name=volumes,proto3" json:"volumes,omitempty"`
+	// Where the digest is from, for people.
+	Source        string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -642,6 +653,13 @@ func (x *ResolveImageResponse) GetVolumes() *VolumeNames {
 	return nil
 }
 
+func (x *ResolveImageResponse) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
 // PullProgress is the state of a pull.
 type PullProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -650,7 +668,9 @@ type PullProgress struct {
 	// Bytes of all layers.
 	Total int64 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// Result, in the last message.
-	Image         *Image `protobuf:"bytes,3,opt,name=image,proto3" json:"image,omitempty"`
+	Image *Image `protobuf:"bytes,3,opt,name=image,proto3" json:"image,omitempty"`
+	// With the result: which image a recorded tag means, if that may be a surprise.
+	Note          string `protobuf:"bytes,4,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -704,6 +724,13 @@ func (x *PullProgress) GetImage() *Image {
 		return x.Image
 	}
 	return nil
+}
+
+func (x *PullProgress) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
 }
 
 // LoadImagesRequest is a part of an archive.
@@ -802,7 +829,9 @@ func (x *ListImagesRequest) GetHistory() bool {
 type ImageList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Images.
-	Images        []*Image `protobuf:"bytes,1,rep,name=images,proto3" json:"images,omitempty"`
+	Images []*Image `protobuf:"bytes,1,rep,name=images,proto3" json:"images,omitempty"`
+	// For LoadImages: a line for each tag that means another image in the cluster.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -840,6 +869,13 @@ func (*ImageList) Descriptor() ([]byte, []int) {
 func (x *ImageList) GetImages() []*Image {
 	if x != nil {
 		return x.Images
+	}
+	return nil
+}
+
+func (x *ImageList) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1371,9 +1407,10 @@ var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x1f\n" +
+	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\";\n" +
 	"\tImageKeys\x12\x12\n" +
-	"\x04keys\x18\x01 \x03(\tR\x04keys\"\xa4\x02\n" +
+	"\x04keys\x18\x01 \x03(\tR\x04keys\x12\x1a\n" +
+	"\brecorded\x18\x02 \x03(\tR\brecorded\"\xa4\x02\n" +
 	"\x05Image\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -1417,24 +1454,27 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x120\n" +
 	"\x05login\x18\x03 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\x12\x18\n" +
-	"\avolumes\x18\x04 \x01(\bR\avolumes\"\xe8\x01\n" +
+	"\avolumes\x18\x04 \x01(\bR\avolumes\"\x80\x02\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12\x1c\n" +
 	"\tplatforms\x18\x03 \x03(\tR\tplatforms\x12%\n" +
 	"\x0eregistry_error\x18\x04 \x01(\tR\rregistryError\x12%\n" +
 	"\x0eregistry_cause\x18\x05 \x01(\tR\rregistryCause\x122\n" +
-	"\avolumes\x18\x06 \x01(\v2\x18.swarmnet.v1.VolumeNamesR\avolumes\"b\n" +
+	"\avolumes\x18\x06 \x01(\v2\x18.swarmnet.v1.VolumeNamesR\avolumes\x12\x16\n" +
+	"\x06source\x18\a \x01(\tR\x06source\"v\n" +
 	"\fPullProgress\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\x03R\x04done\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x03R\x05total\x12(\n" +
-	"\x05image\x18\x03 \x01(\v2\x12.swarmnet.v1.ImageR\x05image\"'\n" +
+	"\x05image\x18\x03 \x01(\v2\x12.swarmnet.v1.ImageR\x05image\x12\x12\n" +
+	"\x04note\x18\x04 \x01(\tR\x04note\"'\n" +
 	"\x11LoadImagesRequest\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"-\n" +
 	"\x11ListImagesRequest\x12\x18\n" +
-	"\ahistory\x18\x14 \x01(\bR\ahistory\"7\n" +
+	"\ahistory\x18\x14 \x01(\bR\ahistory\"S\n" +
 	"\tImageList\x12*\n" +
-	"\x06images\x18\x01 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\"<\n" +
+	"\x06images\x18\x01 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"<\n" +
 	"\x12RemoveImageRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x15\n" +

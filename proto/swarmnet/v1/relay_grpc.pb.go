@@ -45,7 +45,8 @@ type RelayClient interface {
 	// MoveVolume stops the tasks that use a volume, copies it with their other volumes to a node, and lets them start
 	// there. If it fails, they return to the source. If its manager fails, they wait for the next call.
 	MoveVolume(ctx context.Context, in *MoveVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveVolumeProgress], error)
-	// FindImage asks all nodes for an image. A worker may only ask for those of its tasks.
+	// FindImage asks all nodes for an image. A worker may only ask for those of its tasks, and for the recorded loads that
+	// are not withheld from it.
 	FindImage(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*ImageCopies, error)
 	// FetchBlob passes Transfer.ReadBlob on, for the same images, and for those that the caller was asked to keep.
 	FetchBlob(ctx context.Context, in *BlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Chunk], error)
@@ -161,7 +162,8 @@ type RelayServer interface {
 	// MoveVolume stops the tasks that use a volume, copies it with their other volumes to a node, and lets them start
 	// there. If it fails, they return to the source. If its manager fails, they wait for the next call.
 	MoveVolume(*MoveVolumeRequest, grpc.ServerStreamingServer[MoveVolumeProgress]) error
-	// FindImage asks all nodes for an image. A worker may only ask for those of its tasks.
+	// FindImage asks all nodes for an image. A worker may only ask for those of its tasks, and for the recorded loads that
+	// are not withheld from it.
 	FindImage(context.Context, *ObjectRef) (*ImageCopies, error)
 	// FetchBlob passes Transfer.ReadBlob on, for the same images, and for those that the caller was asked to keep.
 	FetchBlob(*BlobRequest, grpc.ServerStreamingServer[Chunk]) error

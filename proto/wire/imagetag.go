@@ -1,0 +1,40 @@
+package wire
+
+import (
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// ImageTagToProto converts the record of a tag.
+func ImageTagToProto(t swarmnet.ImageTag) *pb.ImageTag {
+	m := &pb.ImageTag{
+		Id: t.ID, Meta: metaTo(t.Meta), Name: t.Name, Former: t.Former, Readers: convert[string](t.Readers),
+		RegistryDigest: t.RegistryDigest, RegistryAssumed: t.RegistryAssumed,
+	}
+	for _, l := range t.Loads {
+		m.Loads = append(m.Loads, &pb.ImageLoad{
+			Digest: l.Digest, Platforms: l.Platforms, Nodes: convert[string](l.Nodes), By: l.By, At: timeTo(l.At),
+		})
+	}
+	return m
+}
+
+// ImageTagFromProto converts the record of a tag.
+func ImageTagFromProto(m *pb.ImageTag) (swarmnet.ImageTag, error) {
+	return decode((*decoder).imageTag, m)
+}
+
+func (d *decoder) imageTag(m *pb.ImageTag) swarmnet.ImageTag {
+	t := swarmnet.ImageTag{
+		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Name: m.GetName(), Former: m.GetFormer(),
+		RegistryDigest: m.GetRegistryDigest(), RegistryAssumed: m.GetRegistryAssumed(),
+		Readers: convert[swarmnet.NodeID](m.GetReaders()),
+	}
+	for _, l := range m.GetLoads() {
+		t.Loads = append(t.Loads, swarmnet.ImageLoad{
+			Digest: l.GetDigest(), Platforms: l.GetPlatforms(), Nodes: convert[swarmnet.NodeID](l.GetNodes()),
+			By: l.GetBy(), At: d.time("at", l.GetAt()),
+		})
+	}
+	return t
+}
