@@ -91,6 +91,8 @@ func Run(ctx context.Context, cfg Config) error {
 	d.audit, d.sockets = auditLog, sockets
 	d.containers = cfg.newContainerd()
 	d.containers.Peers = d.imagePeers
+	d.containers.Follow = d.followForTask
+	d.imageCame = make(chan struct{}, 1)
 	_ = firstLook(ctx, d.containers) // the agent notices if it starts later
 	defer d.containers.Close()
 	d.assigned = make(chan struct{}, 1)
@@ -152,6 +154,7 @@ func Run(ctx context.Context, cfg Config) error {
 // daemon has the node's membership in a cluster, if there is one, and the node's own networks and sandboxes.
 type daemon struct {
 	containers *containerd.Engine
+	imageCame  chan struct{} // wakes sweepImages
 	cfg        Config
 	contacts   []string // HOST:PORT of managers from the configuration
 	balancing  agent.Balancing
@@ -288,6 +291,7 @@ func (d *daemon) apiServer(guard rpcauth.Guard, identify grpc.ServerOption) *grp
 	ofManager(pb.Archive_ServiceDesc, func(m *manager.Manager) any { return m.ArchiveServer() })
 	ofManager(pb.Autolock_ServiceDesc, func(m *manager.Manager) any { return m.AutolockServer() })
 	ofManager(pb.Diagnosis_ServiceDesc, func(m *manager.Manager) any { return m.DiagnosisServer() })
+	ofManager(pb.ImageTags_ServiceDesc, func(m *manager.Manager) any { return m.ImageTagsServer() })
 	ofManager(pb.Relay_ServiceDesc, func(m *manager.Manager) any { return m.RelayServer() })
 	manager.ServeStandard(s, func(service string) (serving, known bool) {
 		if service == pb.Control_ServiceDesc.ServiceName {

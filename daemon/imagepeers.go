@@ -10,6 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/chunks"
 	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -58,15 +60,10 @@ func (d *daemon) imagePeers(ctx context.Context, ref swarmnet.ImageRef) (copies 
 	ctx, cancel := context.WithTimeout(ctx, namedTimeout)
 	defer cancel()
 	m := d.current()
-	a, err := d.awaitAgent(ctx)
-	if m == nil || err != nil {
+	if m == nil {
 		return nil
 	}
-	addr := a.Status().Manager
-	if addr == "" {
-		return nil
-	}
-	conn, err := m.dial(ctx, addr)
+	conn, addr, err := m.dialSessionManager(ctx)
 	if err != nil {
 		return nil
 	}
@@ -75,7 +72,24 @@ func (d *daemon) imagePeers(ctx context.Context, ref swarmnet.ImageRef) (copies 
 	for _, c := range found.GetCopies() {
 		copies = append(copies, m.peerCopy(addr, c))
 	}
+	if len(copies) > 0 {
+		wake.Up(d.imageCame)
+	}
 	return copies
+}
+
+// dialSessionManager connects to the manager with which the agent has its session.
+func (m *member) dialSessionManager(ctx context.Context) (conn *grpc.ClientConn, addr string, err error) {
+	a, err := m.d.awaitAgent(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	addr = a.Status().Manager
+	if addr == "" {
+		return nil, "", errors.New("no manager answers")
+	}
+	conn, err = m.dial(ctx, addr)
+	return conn, addr, err
 }
 
 // peerCopy returns a copy whose blobs come through a manager, each on a connection of its own.
@@ -84,6 +98,7 @@ func (m *member) peerCopy(addr string, c *pb.ImageCopy) (out containerd.Copy) {
 	if c.GetLoaded() != nil {
 		out.Loaded = c.GetLoaded().AsTime()
 	}
+	out.OfManager = c.GetManager() && c.GetLoadedHere()
 	explain := func(err error) error {
 		if err == nil || errors.Is(err, io.EOF) {
 			return err
@@ -150,6 +165,7 @@ func (m *member) keepImage(q *pb.KeepImageQuestion) error {
 		if err != nil {
 			m.log.Info("cannot fetch a spare copy of an image", "image", ref.String(), "err", err)
 		}
+		wake.Up(m.d.imageCame)
 	}()
 	return nil
 }

@@ -23,20 +23,25 @@ const (
 	namedTimeout = 5 * time.Second
 )
 
-// sweepImages removes the images that only tasks have pulled and that nothing needs any more, until ctx ends.
+// sweepImages removes superseded loads and the images that only tasks have pulled, if nothing needs them any more,
+// until ctx ends.
 func (d *daemon) sweepImages(ctx context.Context) error {
-	limit, resting := rate.NewLimiter(rate.Every(20*time.Second), 8), restingImages{}
+	newLimit := func() *rate.Limiter { return rate.NewLimiter(rate.Every(20*time.Second), 8) }
+	limit := newLimit()
+	resting := restingImages{}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-d.containers.Removed():
+		case <-d.imageCame:
+			limit = newLimit() // it is for crash loops, which bring no images
 		case <-time.After(imageRest):
 		}
 		if limit.Wait(ctx) != nil || d.containers.Version() == "" {
 			continue
 		}
-		free, err := d.freeImages(ctx, func(u containerd.Unused) bool { return !u.ByHand })
+		free, err := d.freeImages(ctx, func(u containerd.Unused) bool { return !u.ByHand || u.Superseded })
 		var removed []containerd.Image
 		if err == nil {
 			removed, err = d.removeFree(ctx, resting.due(free, time.Now()))
@@ -61,7 +66,7 @@ func (r *restingImages) due(free []containerd.Unused, now time.Time) (out []cont
 		if !ok {
 			since = now
 		}
-		if next[u.Ref] = since; u.Outdated || now.Sub(since) >= imageRest {
+		if next[u.Ref] = since; u.Outdated || u.Superseded || now.Sub(since) >= imageRest {
 			out = append(out, u)
 		}
 	}
@@ -95,17 +100,19 @@ func (d *daemon) freeImages(ctx context.Context, choose func(containerd.Unused) 
 		return nil, fmt.Errorf("the managers cannot tell which images their services need: %w", err)
 	}
 	return slices.DeleteFunc(all, func(u containerd.Unused) bool {
-		return slices.ContainsFunc(keysOf(u.Image), func(key string) bool { return slices.Contains(named, key) })
+		displacedLoad := u.ByHand && u.Ref.Tag == "" && slices.Contains(named.GetRecorded(), u.Ref.Digest)
+		needed := func(key string) bool { return slices.Contains(named.GetKeys(), key) }
+		return displacedLoad || slices.ContainsFunc(keysOf(u.Image), needed)
 	}), nil
 }
 
 // namedImages asks one manager after the other.
-func (m *member) namedImages(ctx context.Context, keys []string) ([]string, error) {
+func (m *member) namedImages(ctx context.Context, keys []string) (*pb.ImageKeys, error) {
 	ask := func(addr string) (*pb.ImageKeys, error) {
 		ctx, cancel := context.WithTimeout(ctx, namedTimeout)
 		defer cancel()
 		if mgr := m.manager.Load(); mgr != nil {
-			return mgr.ImageUseServer().NamedImages(ctx, &pb.ImageKeys{Keys: slices.Clone(keys)})
+			return mgr.ImageUseServer().NamedImages(ctx, &pb.ImageKeys{Keys: keys})
 		}
 		conn, err := m.dial(ctx, addr)
 		if err != nil {
@@ -121,7 +128,7 @@ func (m *member) namedImages(ctx context.Context, keys []string) ([]string, erro
 	for _, addr := range addrs {
 		named, err := ask(addr)
 		if err == nil {
-			return named.GetKeys(), nil
+			return named, nil
 		}
 		if why = status.Convert(err).Message(); status.Code(err) == codes.Unimplemented {
 			why = "upgrade them first"
@@ -148,6 +155,9 @@ func (d *daemon) removeFree(ctx context.Context, free []containerd.Unused) (remo
 		}
 		if gone {
 			removed = append(removed, u.Image)
+		}
+		if gone && u.ByHand {
+			d.releaseTag(ctx, u.Ref)
 		}
 	}
 	return removed, nil

@@ -98,19 +98,9 @@ func (s imagesServer) ResolveImage(ctx context.Context, req *pb.ImageRequest) (*
 		return nil, err
 	}
 	ctx = executor.WithLogin(ctx, wire.LoginFromProto(req.GetLogin()))
-	digest, warning, err := s.d.containers.ResolveTag(ctx, ref, policy)
-	out := &pb.ResolveImageResponse{Digest: digest}
-	if warning != nil {
-		out.Warning = warning.Error()
-	}
-	if failure := errors.Unwrap(warning); failure != nil {
-		out.RegistryError, out.RegistryCause = failure.Error(), string(swarmnet.CauseOf(failure).Code)
-	}
-	if digest != "" {
-		ref.Digest = out.Digest
-		out.Platforms = s.d.containers.Platforms(ctx, ref, policy)
-	}
-	if req.GetVolumes() && digest != "" && policy != swarmnet.PullNever {
+	out, err := s.d.resolveTag(ctx, ref, policy)
+	ref.Digest = out.GetDigest()
+	if req.GetVolumes() && ref.Digest != "" && policy != swarmnet.PullNever {
 		if paths, err := s.d.containers.Registries.ImageVolumes(ctx, ref); err == nil {
 			out.Volumes = &pb.VolumeNames{Names: paths}
 		}
@@ -125,19 +115,27 @@ func (s imagesServer) PullImage(req *pb.ImageRequest, stream pb.Images_PullImage
 	}
 	var told time.Time
 	ctx := executor.WithLogin(stream.Context(), wire.LoginFromProto(req.GetLogin()))
-	im, err := s.d.containers.Pull(ctx, ref, policy, func(done, total int64) {
+	tell := func(done, total int64) {
 		if done == total || time.Since(told) >= pullReportInterval {
 			told = time.Now()
 			_ = stream.Send(&pb.PullProgress{Done: done, Total: total}) // the pull ends with the stream
 		}
-	})
+	}
+	followed, err := s.d.followTag(ctx, ref, policy, tell)
+	if err != nil {
+		return imageError(err)
+	}
+	im, err := s.d.containers.Pull(ctx, ref, policy, tell)
 	if err == nil && ref.Digest != "" {
 		err = s.d.containers.Keep(stream.Context(), ref)
 	}
 	if err != nil {
 		return imageError(err)
 	}
-	return stream.Send(&pb.PullProgress{Image: imagesToProto(im)[0]})
+	if policy == swarmnet.PullAlways && ref.Digest == "" {
+		s.d.releaseTag(ctx, ref)
+	}
+	return stream.Send(&pb.PullProgress{Image: imagesToProto(im)[0], Note: followed.note})
 }
 
 func (s imagesServer) LoadImages(stream pb.Images_LoadImagesServer) error {
@@ -145,7 +143,11 @@ func (s imagesServer) LoadImages(stream pb.Images_LoadImagesServer) error {
 	if err != nil {
 		return imageError(err)
 	}
-	return stream.SendAndClose(&pb.ImageList{Images: imagesToProto(loaded...)})
+	list, err := s.d.announceLoads(stream.Context(), loaded)
+	if err != nil {
+		return err
+	}
+	return stream.SendAndClose(list)
 }
 
 func (s imagesServer) ListImages(ctx context.Context, req *pb.ListImagesRequest) (*pb.ImageList, error) {
@@ -160,5 +162,16 @@ func (s imagesServer) ListImages(ctx context.Context, req *pb.ListImagesRequest)
 }
 
 func (s imagesServer) RemoveImage(ctx context.Context, req *pb.RemoveImageRequest) (*pb.RemoveImageResponse, error) {
-	return &pb.RemoveImageResponse{}, imageError(s.d.containers.RemoveImage(ctx, req.GetRef(), req.GetForce()))
+	before, _ := s.d.containers.Images(ctx) // the removal reports a failure
+	if err := s.d.containers.RemoveImage(ctx, req.GetRef(), req.GetForce()); err != nil {
+		return nil, imageError(err)
+	}
+	after, err := s.d.containers.Images(ctx)
+	for _, im := range before {
+		stays := slices.ContainsFunc(after, func(o containerd.Image) bool { return o.Ref.Short() == im.Ref.Short() })
+		if err == nil && !stays {
+			s.d.releaseTag(ctx, im.Ref)
+		}
+	}
+	return &pb.RemoveImageResponse{}, nil
 }

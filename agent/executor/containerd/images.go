@@ -80,16 +80,19 @@ func (c *client) install(ctx context.Context, ref swarmnet.ImageRef, t tree, lab
 		names = append(names, ref.Full())
 	}
 	for _, name := range names {
-		record := &images.Image{Name: name, Target: toAPI(t.path[0]), Labels: labels}
-		_, err := c.images.Create(ctx, &images.CreateImageRequest{Image: record})
-		if status.Code(err) == codes.AlreadyExists {
-			_, err = c.images.Update(ctx, &images.UpdateImageRequest{Image: record})
-		}
-		if err != nil {
+		if err := c.put(ctx, &images.Image{Name: name, Target: toAPI(t.path[0]), Labels: labels}); err != nil {
 			return im, err
 		}
 	}
 	return im, nil
+}
+
+func (c *client) put(ctx context.Context, record *images.Image) error {
+	_, err := c.images.Create(ctx, &images.CreateImageRequest{Image: record})
+	if status.Code(err) == codes.AlreadyExists {
+		_, err = c.images.Update(ctx, &images.UpdateImageRequest{Image: record})
+	}
+	return err
 }
 
 // Resolve is ResolveTag with the message of the warning.
@@ -177,9 +180,14 @@ func group(records []*images.Image) (out []*stored) {
 	return out
 }
 
-// holdsTag reports whether it was the last to be loaded under its tag.
+// holdsTag reports whether it was the last to be loaded under its tag, or to be fetched as its recorded load.
 func (s *stored) holdsTag() bool {
-	return !strings.Contains(s.records[0].GetName(), "@") && s.records[0].GetLabels()[loadedLabel] != ""
+	return !strings.Contains(s.records[0].GetName(), "@") && fromArchive(s.records[0])
+}
+
+// fromArchive reports whether the image of a record was loaded, on this node or another.
+func fromArchive(record *images.Image) bool {
+	return record.GetLabels()[loadedLabel] != "" || record.GetLabels()[copiedLabel] != ""
 }
 
 // describe returns an image. If its tag has moved on, it has none.

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
 )
 
 // copiedLabel has the time at which another node has loaded an image.
@@ -30,6 +31,7 @@ type Copy struct {
 	// its node.
 	Loaded     time.Time
 	LoadedHere bool
+	OfManager  bool       // it was loaded into a manager
 	Open       BlobSource // nil on this node
 }
 
@@ -52,6 +54,10 @@ func (s *stored) loaded() (last time.Time) {
 		}
 	}
 	return last
+}
+
+func (s *stored) loadedHere() bool {
+	return s.holdsTag() && s.records[0].GetLabels()[loadedLabel] != ""
 }
 
 // versions visits the intact images with a digest or, if a name has none, with its tag.
@@ -77,7 +83,7 @@ func (e *Engine) Copies(ctx context.Context, refs []swarmnet.ImageRef) ([][]Copy
 			if s.current || refs[i].Digest != "" || !s.loaded().IsZero() {
 				out[i] = append(out[i], Copy{
 					Root: t.path[0], Size: t.size(), Platforms: platformsOf(ctx, t.path[0], c.read),
-					Loaded: s.loaded(), LoadedHere: s.holdsTag(), Volumes: t.volumes(),
+					Loaded: s.loaded(), LoadedHere: s.loadedHere(), Volumes: t.volumes(),
 				})
 			}
 		})
@@ -124,6 +130,9 @@ func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref swarmnet.Im
 	_, err = e.ensure(ctx, c, ref, p, began, tell)
 	_, outage := errors.AsType[*executor.LaterError](err)
 	if err == nil || copies == nil || !loaded && !(outage && ref.Digest != "") {
+		return err
+	}
+	if ref.Digest == "" && !copies[0].OfManager && (imagetags.Registry{Err: err}).Hides(ref) {
 		return err
 	}
 	if peerErr == nil {

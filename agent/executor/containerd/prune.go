@@ -38,6 +38,8 @@ type Unused struct {
 	Image
 	// ByHand means that a user has loaded or pulled it. Outdated means that a later one of its repository has come.
 	ByHand, Outdated bool
+	// Superseded means that it was loaded under a tag which has led to two other images since.
+	Superseded bool
 
 	stored *stored
 }
@@ -53,7 +55,10 @@ func (e *Engine) UnusedImages(ctx context.Context) (out []Unused, err error) {
 		for _, s := range all {
 			later := func(o *stored) bool { return o.ref.Repository() == s.ref.Repository() && o.came.After(s.came) }
 			if users[s.ref.Digest] == "" {
-				out = append(out, Unused{c.describe(ctx, s), s.byHand(), slices.ContainsFunc(all, later), s})
+				out = append(out, Unused{
+					Image: c.describe(ctx, s), ByHand: s.byHand(), Outdated: slices.ContainsFunc(all, later),
+					Superseded: s.superseded(all), stored: s,
+				})
 			}
 		}
 		return err
@@ -64,6 +69,16 @@ func (e *Engine) UnusedImages(ctx context.Context) (out []Unused, err error) {
 func (s *stored) byHand() bool {
 	return slices.ContainsFunc(s.records, func(m *images.Image) bool {
 		return !strings.Contains(m.GetName(), "@") || m.GetLabels()[loadedLabel]+m.GetLabels()[keptLabel] != ""
+	})
+}
+
+// superseded spares the predecessor of a tag's image, because a deploy may just have chosen it.
+func (s *stored) superseded(all []*stored) bool {
+	if s.current || s.ref.Tag == "" || s.loaded().IsZero() || s.records[0].GetLabels()[keptLabel] != "" {
+		return false
+	}
+	return slices.ContainsFunc(all, func(o *stored) bool {
+		return o.ref.Short() == s.ref.Short() && !o.current && o.loaded().After(s.loaded())
 	})
 }
 
@@ -87,8 +102,12 @@ func (e *Engine) RemoveUnused(ctx context.Context, u Unused, needed func() bool)
 	err = e.do(ctx, func(c *client) error {
 		all, err := c.list(ctx)
 		i := slices.IndexFunc(all, func(s *stored) bool { return s.ref == u.stored.ref })
-		if err != nil || i < 0 || all[i].byHand() != u.ByHand || needed() {
+		if err != nil || i < 0 {
 			return err
+		}
+		askedForAgain := all[i].byHand() != u.ByHand || all[i].current && !u.stored.current
+		if askedForAgain || needed() {
+			return nil
 		}
 		removed = true
 		return c.remove(ctx, all[i], all)

@@ -51,6 +51,11 @@ func (e *Engine) Fetch(ctx context.Context, id swarmnet.TaskID, spec swarmnet.Co
 		if err != nil || exists {
 			return err
 		}
+		if e.Follow != nil {
+			if settled, err := e.Follow(ctx, ref, spec.Pull, tell); settled || err != nil {
+				return err
+			}
+		}
 		if spec.Pull == swarmnet.PullMissing && !spec.PullChosen && ref.Digest == "" {
 			if err := e.refresh(ctx, c, ref, began, tell); err != nil {
 				return err
@@ -69,7 +74,7 @@ func (e *Engine) refresh(ctx context.Context, c *client, ref swarmnet.ImageRef, 
 	}
 	defer unlock()
 	record, err := c.find(ctx, ref)
-	if record == nil || record.GetLabels()[loadedLabel]+record.GetLabels()[copiedLabel] != "" {
+	if record == nil || fromArchive(record) {
 		return err
 	}
 	if _, err := e.pull(ctx, c, ref, record.GetTarget().GetDigest(), began, tell); err != nil && ctx.Err() == nil {

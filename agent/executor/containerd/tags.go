@@ -1,0 +1,59 @@
+package containerd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/containerd/containerd/api/services/images/v1"
+	"google.golang.org/grpc/codes"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Tagged is the image to which a tag leads on this node.
+type Tagged struct {
+	Digest string // empty if there is none
+	// Loaded means that it is from an archive, and LoadedHere that this node has read that.
+	Loaded, LoadedHere bool
+}
+
+// Tagged returns the image to which a tag leads on this node.
+func (e *Engine) Tagged(ctx context.Context, ref swarmnet.ImageRef) (out Tagged, err error) {
+	err = e.do(ctx, func(c *client) error {
+		record, err := c.find(ctx, ref)
+		out = Tagged{record.GetTarget().GetDigest(), fromArchive(record), record.GetLabels()[loadedLabel] != ""}
+		return err
+	})
+	return out, err
+}
+
+// TakeLoad lets a tag lead to a loaded image, which it fetches from other nodes if necessary.
+func (e *Engine) TakeLoad(ctx context.Context, tag swarmnet.ImageRef, load swarmnet.ImageLoad, p swarmnet.PullPolicy,
+	tell Progress) error {
+	pinned := tag
+	pinned.Digest = load.Digest
+	return e.do(ctx, func(c *client) error {
+		if err := e.ensureWithPeers(ctx, c, pinned, p, time.Time{}, tell); err != nil {
+			return err
+		}
+		all, err := c.list(ctx)
+		if slices.ContainsFunc(all, func(s *stored) bool { return s.ref == pinned && s.holdsTag() }) {
+			return nil
+		}
+		i := slices.IndexFunc(all, func(s *stored) bool { return s.ref.Digest == load.Digest })
+		if i < 0 {
+			return cmp.Or(err, ErrNotFound)
+		}
+		record := &images.Image{
+			Name: pinned.Full(), Target: all[i].records[0].GetTarget(), Labels: Copy{Loaded: load.At}.labels(),
+		}
+		_, err = c.images.Create(ctx, &images.CreateImageRequest{Image: record})
+		if unless(codes.AlreadyExists, err) != nil {
+			return err
+		}
+		record.Name = tag.Full()
+		return c.put(ctx, record)
+	})
+}

@@ -1,0 +1,113 @@
+package daemon
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
+	"github.com/swarmnet/swarmnet/internal/wake"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// tagRecord is the managers' answer about a tag.
+type tagRecord struct {
+	swarmnet.ImageTag
+	withheld, unconfirmed bool // see pb.GetTagResponse
+}
+
+// readTag returns the record of a tag. It is empty outside a cluster, and for an image with a digest.
+func (d *daemon) readTag(ctx context.Context, ref swarmnet.ImageRef) tagRecord {
+	m := d.current()
+	if m == nil || ref.Digest != "" {
+		return tagRecord{}
+	}
+	r, err := callTags(ctx, m, pb.ImageTagsServer.GetTag, pb.ImageTagsClient.GetTag, &pb.GetTagRequest{Name: ref.String()})
+	if err != nil {
+		return tagRecord{unconfirmed: status.Code(err) != codes.Unimplemented}
+	}
+	tag, err := wire.ImageTagFromProto(r.GetTag())
+	return tagRecord{tag, r.GetWithheld(), r.GetUnconfirmed() || err != nil}
+}
+
+// callTags calls a method on this node's own manager, or else on that of its session.
+func callTags[Q, A any](ctx context.Context, m *member, own func(pb.ImageTagsServer, context.Context, Q) (*A, error),
+	remote func(pb.ImageTagsClient, context.Context, Q, ...grpc.CallOption) (*A, error), req Q) (*A, error) {
+	ctx, cancel := context.WithTimeout(ctx, namedTimeout)
+	defer cancel()
+	if mgr := m.manager.Load(); mgr != nil {
+		return own(mgr.ImageTagsServer(), ctx, req)
+	}
+	conn, _, err := m.dialSessionManager(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return remote(pb.NewImageTagsClient(conn), ctx, req)
+}
+
+func (d *daemon) askRegistry(ctx context.Context, ref swarmnet.ImageRef) imagetags.Registry {
+	ctx, cancel := context.WithTimeout(ctx, imagetags.RegistryTimeout)
+	defer cancel()
+	digest, err := d.containers.Registries.Resolve(ctx, ref)
+	return imagetags.Registry{Digest: digest, Err: err}
+}
+
+// announceLoad records an image that this node has got under a tag, if it is a manager. A worker has no say, so it
+// warns if the tag means another image.
+func (d *daemon) announceLoad(ctx context.Context, image swarmnet.ImageRef) (warning string, err error) {
+	defer wake.Up(d.imageCame)
+	tag := image
+	tag.Digest = ""
+	if tag.Tag == "" {
+		return "", nil
+	}
+	mgr, notManager := d.manager()
+	if notManager != nil {
+		if r := d.readTag(ctx, tag); len(r.Loads) > 0 && !imagetags.Means(r.ImageTag, image.Digest) {
+			warning = imagetags.Unused(tag, d.cfg.Hostname, image.Digest)
+		}
+		return warning, nil
+	}
+	_, err = mgr.ImageTagsServer().RecordTag(ctx, &pb.RecordTagRequest{
+		Name: tag.String(), Digest: image.Digest, Nodes: []string{"self"},
+		Platforms: d.containers.Platforms(ctx, image, swarmnet.PullNever), Registry: d.askRegistry(ctx, tag).Answer(),
+	})
+	if err != nil {
+		return "", imagetags.NotRecorded(tag, err)
+	}
+	return "", nil
+}
+
+// announceLoads is announceLoad for the images of an archive.
+func (d *daemon) announceLoads(ctx context.Context, loaded []containerd.Image) (*pb.ImageList, error) {
+	list := &pb.ImageList{Images: imagesToProto(loaded...)}
+	for _, im := range loaded {
+		warning, err := d.announceLoad(ctx, im.Ref)
+		if err != nil {
+			return nil, err
+		}
+		if warning != "" {
+			list.Warnings = append(list.Warnings, warning)
+		}
+	}
+	return list, nil
+}
+
+// releaseTag tells the managers that a user has removed or replaced the image of a tag on this node.
+func (d *daemon) releaseTag(ctx context.Context, ref swarmnet.ImageRef) {
+	ref.Digest = ""
+	m := d.current()
+	if m == nil || ref.Tag == "" || len(d.readTag(ctx, ref).Loads) == 0 {
+		return
+	}
+	req := &pb.TagName{Name: ref.String()}
+	if _, err := callTags(ctx, m, pb.ImageTagsServer.ReleaseTag, pb.ImageTagsClient.ReleaseTag, req); err != nil {
+		d.log.Warn("the managers keep their record of a tag", "image", ref.String(), "err", err)
+	}
+}
