@@ -77,8 +77,8 @@ func (e event) String() string {
 }
 
 var (
-	eventKinds = strings.Fields("address admin-cert cluster config endpoint login network node sandbox secret " +
-		"service slot task")
+	eventKinds = strings.Fields("address admin-cert cluster config endpoint image login network node sandbox " +
+		"secret service slot task")
 	eventActions = []string{"connect", "create", "die", "disconnect", "drift", "remove", "rename", "start", "stop", "update"}
 )
 

@@ -102,6 +102,7 @@ func newSession(t *testing.T, f *fake) session {
 	}
 	s := grpc.NewServer()
 	pb.RegisterLocalServer(s, f)
+	pb.RegisterImageTagsServer(s, fakeTags{})
 	pb.RegisterImagesServer(s, fakeImages{})
 	pb.RegisterAccessServer(s, fakeAccess{})
 	if f.cluster != nil {

@@ -14,7 +14,7 @@ func (a *app) imageCmd() *cobra.Command {
 Docker's. As in Docker, "images", "pull", "load", "save", "tag" and "rmi" work without the noun.`,
 		Example: "  swarmnet image ls\n  docker save shop:1 | swarmnet image load",
 	})
-	cmd.AddCommand(append(a.imageCmds(), a.imagePruneCmd())...)
+	cmd.AddCommand(append(a.imageCmds(), a.imagePruneCmd(), a.imageTagsCmd(), a.imageForgetCmd())...)
 	return cmd
 }
 

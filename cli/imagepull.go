@@ -45,6 +45,7 @@ func (a *app) pull(ctx context.Context, w io.Writer, image string, policy swarmn
 	if err != nil {
 		return nil, err
 	}
+	a.shareTag(ctx, image)
 	stream, err := images.PullImage(ctx, &pb.ImageRequest{Image: image, Pull: wire.PullPolicyToProto(policy)})
 	if err != nil {
 		return nil, err
@@ -54,6 +55,9 @@ func (a *app) pull(ctx context.Context, w io.Writer, image string, policy swarmn
 		if err != nil || m.GetImage() != nil {
 			if p.live && p.last != "" {
 				p.end(p.last)
+			}
+			if m.GetNote() != "" {
+				a.note(m.GetNote())
 			}
 			return m.GetImage(), err
 		}

@@ -11,21 +11,6 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-func (a *app) imageTagCmd() *cobra.Command {
-	return &cobra.Command{Use: "tag IMAGE NAME", Short: "Give an image on this node another name",
-		Long: `Give an image on this node another name. Like the name of a loaded image, it takes precedence over
-the registry's until you pull it.`,
-		Example: "  swarmnet image tag shop:1 shop:stable",
-		Args:    exactly("IMAGE", "NAME"), ValidArgsFunction: completeListed(a.listImages, imageName),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			local, err := a.ops().Local(cmd.Context())
-			if err == nil {
-				_, err = local.TagImage(cmd.Context(), &pb.TagImageRequest{Ref: args[0], Name: args[1]})
-			}
-			return err
-		}}
-}
-
 func (a *app) imageSaveCmd() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{Use: "save IMAGE…", Short: "Write images of this node to an archive",
@@ -40,6 +25,9 @@ platform. A name without a tag stands for all its tags.`,
 			local, err := a.ops().Local(cmd.Context())
 			if err != nil {
 				return err
+			}
+			for _, name := range args {
+				a.shareTag(cmd.Context(), name)
 			}
 			stream, err := local.SaveImages(cmd.Context(), &pb.SaveImagesRequest{Refs: args})
 			if err != nil {

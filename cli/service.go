@@ -50,18 +50,21 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 				return usageError{err}
 			}
 			client := auth.client(a)
+			var pin ops.Pin
 			m, err := client.CreateService(cmd.Context(), &spec, func() (err error) {
 				if !f.Changed("name") {
 					if spec.Name, err = a.ops().FreeServiceName(cmd.Context()); err != nil {
 						return err
 					}
 				}
-				return a.resolveImage(cmd.Context(), client, f, &spec.Task, "")
+				pin, err = resolveImage(cmd.Context(), client, f, &spec.Task, "")
+				return err
 			})
 			if err != nil {
 				return err
 			}
 			fmt.Fprintln(a.stdout, m.GetId())
+			a.noteImage(m.GetSpec(), pin, w.quiet)
 			if !f.Changed("name") && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
@@ -254,7 +257,8 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			return usageError{err}
 		}
 		client, socketNote := auth.client(a), ""
-		m, err := client.ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) error {
+		var pin ops.Pin
+		m, err := client.ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) (err error) {
 			socketNote = dockerspec.SocketNote(*s)
 			had, image := len(s.Networks), s.Task.Image()
 			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
@@ -263,7 +267,8 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			if err := a.editNetworks(cmd.Context(), s, had, f.NetworksToLeave()); err != nil {
 				return err
 			}
-			return a.resolveImage(cmd.Context(), client, f, &s.Task, image)
+			pin, err = resolveImage(cmd.Context(), client, f, &s.Task, image)
+			return err
 		})
 		if err == nil && dropAuth {
 			err = client.RemoveLogins(cmd.Context(), m.GetId())
@@ -272,6 +277,9 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			return err
 		}
 		fmt.Fprintln(a.stdout, args[0])
+		if f.Changed("image", "force") {
+			a.noteImage(m.GetSpec(), pin, w.quiet)
+		}
 		moved := f.Changed("publish-add", "network-add", "network-rm")
 		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && moved && !w.quiet {
 			a.noteServiceNetworks(cmd.Context(), spec)
@@ -306,6 +314,7 @@ func (a *app) rollbackService(ctx context.Context, ref string, w waitFlags) erro
 		return err
 	}
 	fmt.Fprintln(a.stdout, ref)
+	a.noteImage(m.GetSpec(), ops.Pin{Source: "of the previous version"}, w.quiet)
 	return a.wait(ctx, w, ops.Change{Service: m})
 }
 
@@ -344,24 +353,4 @@ func checkRollbackAlone(cmd *cobra.Command, args []string) (err error) {
 		}
 	})
 	return err
-}
-
-// resolveImage ties the image of --image to its current digest, unless the flags forbid it. before is the
-// service's image so far.
-func (a *app) resolveImage(ctx context.Context, c ops.Client, f *specflags.Flags, t *swarmnet.TaskSpec,
-	before string) error {
-	if !f.ResolvesImage() {
-		if t.Image() != before {
-			t.Placement.Platforms = nil
-		}
-		return nil
-	}
-	warning, err := c.PinTask(ctx, t, before)
-	if warning != "" {
-		fmt.Fprintln(a.stderr, "note:", warning)
-	}
-	if err != nil {
-		return fmt.Errorf("%s (--no-resolve-image leaves it to the nodes)", explain(err))
-	}
-	return nil
 }

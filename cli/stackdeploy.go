@@ -99,6 +99,11 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 	if err := a.tellProblems(plan.Warnings, err); err != nil {
 		return err
 	}
+	if !f.quiet {
+		for _, line := range plan.Images {
+			a.note(line)
+		}
+	}
 	if left := plan.Left(); len(left) > 0 {
 		a.note("the files no longer have " + strings.Join(left, ", ") + ": --prune removes such services")
 	}

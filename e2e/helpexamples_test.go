@@ -75,6 +75,7 @@ var exampleNeeds = map[string]string{
 	"context create":              "rm -rf admin; s cluster admin-cert -o admin",
 	"cp site": "s load -i shop.tar.gz; s run --name shop -u 0 --dns 127.0.0.9 --image shop:1 --entrypoint /bin/sh " +
 		"-- -c 'mkdir -p /etc/nginx/conf.d /var/log'",
+	"image forget":                "s load -i shop.tar.gz",
 	"image save":                  "s load -i shop.tar.gz",
 	"save":                        "s load -i shop.tar.gz",
 	"rmi":                         "s rm -f shop",

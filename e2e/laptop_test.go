@@ -64,7 +64,8 @@ func TestContainersNeedNoRegistry(t *testing.T) {
 	c.sh("n1", create+"localhost/app --name app --mode global; swarmnet cp app.n2:/version -", "first")
 	c.sh(lab.Outside, c.laptop("admin")+load("localhost/app:latest", "second")+update, "second")
 	c.sh("n3", load("localhost/app:latest", "third"))
-	c.sh("n1", update, "third")
+	c.sh("n1", update, "second")
+	c.sh("n1", "swarmnet --node n3 tag localhost/app localhost/app;"+update, "third")
 
 	t.Log("a worker gets no other image, and none of its parts")
 	id, err := ca.Load(filepath.Join(c.Dir(), "n2/data/identity"))

@@ -1,46 +1,64 @@
 package ops
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
+// Pin explains the image of a task.
+type Pin struct {
+	Source  string // of its digest, for people
+	Warning string
+}
+
+// Unchanged is the Source of a digest that a service keeps.
+const Unchanged = "as before"
+
 // PinTask adds the current digest to the image of a task, so that all tasks of a service run the same one. before is
-// the service's present image, or empty. The task gets the image's platforms, unless the image stays the same. There
-// may be a warning even if there is an error.
-func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before string) (warning string, err error) {
+// the service's present image, or empty. The task gets the image's platforms, unless the image stays the same.
+func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before string) (Pin, error) {
 	ref, err := swarmnet.ParseImage(task.Image())
 	if err != nil {
-		return "", err
+		return Pin{}, err
 	}
 	login, err := c.Login(ctx, task.Container)
 	if err != nil {
-		return "", err
+		return Pin{}, err
 	}
 	ctx = executor.WithLogin(ctx, login)
+	var pin Pin
 	r := &pb.ResolveImageResponse{Digest: ref.Digest}
 	if ref.Digest == "" {
 		r, err = c.ResolveTag(ctx, ref, task.Container.Pull, before)
+		pin = Pin{Source: cmp.Or(r.GetSource(), "resolved by this node"), Warning: r.GetWarning()}
 	}
 	ref.Digest = r.GetDigest()
 	was, _ := swarmnet.ParseImage(before)
-	if err != nil && ctx.Err() == nil && was.Digest != "" && was.Short() == ref.Short() {
+	sameTag := was.Digest != "" && was.Short() == ref.Short()
+	// A recorded load, or managers that cannot tell, may mean that the service's version is an old one.
+	mayBeOld := errors.Is(err, imagetags.ErrMissing) || status.Code(err) == codes.Unavailable
+	if err != nil && ctx.Err() == nil && sameTag && !mayBeOld {
 		task.Container.Image = before
-		return status.Convert(err).Message() + ": the service keeps its version", nil
+		return Pin{Source: Unchanged, Warning: status.Convert(err).Message() + ": the service keeps its version"}, nil
 	}
 	if err != nil {
-		return "", err
+		return Pin{}, err
 	}
-	if task.Container.Image = ref.String(); task.Container.Image != before {
+	task.Container.Image = ref.String()
+	if task.Container.Image != before {
 		task.Placement.Platforms = r.GetPlatforms()
 	}
-	return r.GetWarning(), nil
+	return pin, nil
 }
 
 // resolveImage asks the node's daemon, if there is one.

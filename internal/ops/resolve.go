@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -20,7 +21,9 @@ func (Client) resolveRemotely(ctx context.Context, req *pb.ImageRequest) (*pb.Re
 		return nil, err
 	}
 	var registries containerd.Registries
-	out := &pb.ResolveImageResponse{Digest: ref.Digest, Platforms: registries.Platforms(ctx, ref)}
+	out := &pb.ResolveImageResponse{
+		Digest: ref.Digest, Platforms: registries.Platforms(ctx, ref), Source: imagetags.FromRegistry,
+	}
 	if req.GetVolumes() {
 		if paths, err := registries.ImageVolumes(ctx, ref); err == nil {
 			out.Volumes = &pb.VolumeNames{Names: paths}

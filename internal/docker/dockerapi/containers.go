@@ -117,6 +117,9 @@ func (c *call) createContainer(api nodeAPI) error {
 	if req.Config == nil || req.Image == "" {
 		return invalid("a container needs an Image")
 	}
+	if err := c.followTag(api, req.Image); err != nil {
+		return err
+	}
 	all, err := c.images(api)
 	if err != nil {
 		return err

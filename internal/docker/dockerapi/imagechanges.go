@@ -91,6 +91,9 @@ func (c *call) loadImages(api nodeAPI) error {
 		return err
 	}
 	out := json.NewEncoder(c.stream("application/json"))
+	for _, line := range list.GetWarnings() {
+		err = out.Encode(jsonstream.Message{Stream: "WARNING: " + line + "\n"})
+	}
 	for _, im := range imageSetOf(list) {
 		if len(im.tags) == 0 {
 			err = out.Encode(jsonstream.Message{Stream: "Loaded image ID: " + im.GetDigest() + "\n"})

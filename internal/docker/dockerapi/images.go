@@ -155,6 +155,7 @@ func (c *call) inspectImage(api nodeAPI) error {
 	if !ok {
 		return c.refuseRoute()
 	}
+	_ = c.followTag(api, ref) // Compose compares the id with that of its containers; a create reports the failure
 	list, err := api.ListImages(c.ctx, &pb.ListImagesRequest{})
 	if status.Code(err) == codes.FailedPrecondition { // `docker inspect` goes on only after 404
 		return fail(http.StatusNotFound, "No such image: %s: %s", ref, ops.Message(err))

@@ -1,6 +1,8 @@
 package dockerapi
 
 import (
+	"errors"
+	"io"
 	"net/http"
 	"runtime"
 	"strings"
@@ -30,6 +32,27 @@ func (c *call) imageRequest(name string, pull swarmnet.PullPolicy) (*pb.ImageReq
 		req.Login = wire.LoginToProto(login)
 	}
 	return req, err
+}
+
+// followTag has the node fetch the image that the managers have recorded under a name, if it has another or none.
+func (c *call) followTag(api nodeAPI, name string) error {
+	req := &pb.ImageRequest{Image: name, Pull: wire.PullPolicyToProto(swarmnet.PullNever)}
+	meant, _ := api.ResolveImage(c.ctx, req) // it may be an id
+	if meant.GetDigest() == "" {
+		return nil
+	}
+	all, err := c.images(api)
+	if has, _, _ := all.find(name); err != nil || has.GetDigest() == meant.GetDigest() {
+		return err
+	}
+	pull, err := api.PullImage(c.ctx, req)
+	for err == nil {
+		_, err = pull.Recv()
+	}
+	if errors.Is(err, io.EOF) || ops.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
 // registryFailure gives an error of a request to a registry the status and the words that Docker has for it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
@@ -21,11 +22,11 @@ const (
 
 // lookup is one question to a registry.
 type lookup struct {
-	task    swarmnet.TaskSpec
-	before  string
-	users   []*service
-	warning string
-	err     error
+	task   swarmnet.TaskSpec
+	before string
+	users  []*service
+	pin    ops.Pin
+	err    error
 }
 
 // pinImages adds digests and platforms to the specs. A service whose image is not looked up keeps those that it has.
@@ -40,9 +41,11 @@ func (p *Plan) pinImages(ctx context.Context) {
 		}
 		if same := sameImage(c.Image, was.Image()); same && p.options.Resolve != ResolveAlways {
 			s.takeImage(was)
+			p.describeImage(was.Image(), ops.Unchanged)
 			continue
 		}
 		if p.options.Resolve == ResolveNever {
+			p.describeImage(c.Image, "")
 			continue
 		}
 		key := [3]string{c.Image, c.Pull.String(), was.Image()}
@@ -58,21 +61,28 @@ func (p *Plan) pinImages(ctx context.Context) {
 	_ = forAll(all, func(l *lookup) error { // each has its own error
 		var login swarmnet.Login
 		if login, l.err = p.client.Login(ctx, l.task.Container); l.err == nil {
-			l.warning, l.err = p.client.PinTask(executor.WithLogin(ctx, login), &l.task, l.before)
+			l.pin, l.err = p.client.PinTask(executor.WithLogin(ctx, login), &l.task, l.before)
 		}
 		return nil
 	})
 	for _, l := range all {
 		at := l.users[0].At("image")
-		if l.warning != "" {
-			p.warn(at, "%s", l.warning)
+		if l.pin.Warning != "" {
+			p.warn(at, "%s", l.pin.Warning)
 		}
 		if l.err != nil {
 			p.refuse(at, "%s (--resolve-image never leaves it to the nodes)", ops.Message(l.err))
 		}
+		p.describeImage(l.task.Image(), l.pin.Source)
 		for _, s := range l.users {
 			s.takeImage(l.task)
 		}
+	}
+}
+
+func (p *Plan) describeImage(image, source string) {
+	if line := imagetags.Describe(image, source); !slices.Contains(p.Images, line) {
+		p.Images = append(p.Images, line)
 	}
 }
 

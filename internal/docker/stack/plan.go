@@ -31,6 +31,8 @@ type Options struct {
 type Plan struct {
 	// Warnings are also set if the stack is refused.
 	Warnings []compose.Problem
+	// Images has a line for each image, with its digest and where that is from.
+	Images []string
 
 	client   ops.Client
 	stack    compose.Stack

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/internal/specflags"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// resolveImage ties the image of --image to its current digest, unless the flags forbid it. before is the
+// service's image so far.
+func resolveImage(ctx context.Context, c ops.Client, f *specflags.Flags, t *swarmnet.TaskSpec, before string,
+) (ops.Pin, error) {
+	if f.ResolvesImage() {
+		pin, err := c.PinTask(ctx, t, before)
+		if err != nil {
+			err = fmt.Errorf("%s (--no-resolve-image leaves it to the nodes)", explain(err))
+		}
+		return pin, err
+	}
+	if t.Image() == before {
+		return ops.Pin{Source: ops.Unchanged}, nil
+	}
+	t.Placement.Platforms = nil
+	return ops.Pin{}, nil
+}
+
+// noteImage says which digest a service has got, and from where.
+func (a *app) noteImage(spec *pb.ServiceSpec, pin ops.Pin, quiet bool) {
+	if pin.Warning != "" {
+		a.note(pin.Warning)
+	}
+	if image := spec.GetTask().GetContainer().GetImage(); image != "" && !quiet {
+		a.note(imagetags.Describe(image, pin.Source))
+	}
+}
