@@ -55,7 +55,10 @@ func (d *daemon) followTag(ctx context.Context, ref swarmnet.ImageRef, pull swar
 		return followed{true, imagetags.Ended(before)}, err
 	case stale:
 		im, err := d.containers.Pull(ctx, ref, swarmnet.PullAlways, tell)
-		return followed{true, imagetags.Describe(im.Ref.String(), imagetags.FromRegistry)}, err
+		if err != nil {
+			return followed{}, fmt.Errorf("%w; %w", err, formerLoad(ref))
+		}
+		return followed{true, imagetags.Describe(im.Ref.String(), imagetags.FromRegistry)}, nil
 	}
 	return followed{}, nil
 }
@@ -166,5 +169,5 @@ func (d *daemon) resolveTag(ctx context.Context, ref swarmnet.ImageRef, pull swa
 }
 
 func formerLoad(ref swarmnet.ImageRef) error {
-	return fmt.Errorf("this node's %s is a former load: pull it, or load it again", ref)
+	return fmt.Errorf("this node's %s is a former load: pull it, load it through a manager, or give its digest", ref)
 }

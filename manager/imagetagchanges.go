@@ -210,31 +210,36 @@ func (s tagServer) ReleaseTag(ctx context.Context, req *pb.TagName) (*pb.ChangeT
 	})
 }
 
-// dropEndedTags removes the records without a load once no node has any of their images, until ctx ends.
-func (s tagServer) dropEndedTags(ctx context.Context) error {
+// tidyTags calls dropEndedTags from time to time, until ctx ends.
+func (s tagServer) tidyTags(ctx context.Context) error {
 	for wake.Sleep(ctx, time.Hour) {
-		ended := map[string]swarmnet.ImageTag{}
-		for tag := range s.m.View().ImageTags() {
-			if len(tag.Loads) == 0 {
-				ended[tag.Name] = tag
-			}
-		}
-		if len(ended) == 0 {
-			continue
-		}
-		found := s.m.relay.copiesOf(ctx, slices.Collect(maps.Keys(ended)), 0)
-		if len(found.GetSilent()) > 0 {
-			continue
-		}
-		for _, c := range found.GetCopies() {
-			if imagetags.Knows(ended[c.GetImage()], c.GetDigest()) {
-				delete(ended, c.GetImage())
-			}
-		}
-		for _, tag := range ended {
-			tag.Former = nil
-			_, _ = s.m.Propose(ctx, "images", state.PutImageTag{Tag: tag}) // the next round tries again
-		}
+		s.dropEndedTags(ctx)
 	}
 	return nil
+}
+
+// dropEndedTags removes the records without a load once no node has any of their images.
+func (s tagServer) dropEndedTags(ctx context.Context) {
+	ended := map[string]swarmnet.ImageTag{}
+	for tag := range s.m.View().ImageTags() {
+		if len(tag.Loads) == 0 {
+			ended[tag.Name] = tag
+		}
+	}
+	if len(ended) == 0 {
+		return
+	}
+	found := s.m.relay.copiesOf(ctx, slices.Collect(maps.Keys(ended)), 0)
+	if len(found.GetSilent()) > 0 {
+		return
+	}
+	for _, c := range found.GetCopies() {
+		if imagetags.Knows(ended[c.GetImage()], c.GetDigest()) {
+			delete(ended, c.GetImage())
+		}
+	}
+	for _, tag := range ended {
+		tag.Former = nil
+		_, _ = s.m.Propose(ctx, "images", state.PutImageTag{Tag: tag}) // the next round tries again
+	}
 }

@@ -51,7 +51,7 @@ func (m *Manager) beginTerm(ctx context.Context, term uint64) (end func() error)
 	g.Go(func() error { return m.watchMembers(ctx) })
 	g.Go(func() error { return m.tellFormer(ctx) })
 	g.Go(func() error { return m.relay.keepSpareImages(ctx) })
-	g.Go(func() error { return tagServer{m: m}.dropEndedTags(ctx) })
+	g.Go(func() error { return tagServer{m: m}.tidyTags(ctx) })
 	return func() error {
 		cancel()
 		err := g.Wait()
