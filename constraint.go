@@ -153,7 +153,7 @@ func ValidatePlatform(name string) error {
 func (p Placement) HasPlatformOf(n Node) bool {
 	return len(p.Platforms) == 0 || slices.ContainsFunc(p.Platforms, func(platform string) bool {
 		os, arch, _ := strings.Cut(platform, "/")
-		return (os == "" || os == n.Description.OS) && (arch == "" || goArch(arch) == n.Description.Arch)
+		return (os == "" || os == n.Description.OS) && n.Description.hasArch(arch)
 	})
 }
 

@@ -113,6 +113,7 @@ type Placement struct {
 	// value over those of the next.
 	Spread []string
 	// Platforms are those of the image, as OS/ARCHITECTURE. If there are any, a node must have one of them.
+	// See PlacementPlatforms for 32-bit images.
 	Platforms []string `json:",omitempty"`
 }
 
