@@ -27,7 +27,7 @@ var (
 		e2e/ipvs_test.go e2e/limits_test.go`}
 	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/docgen internal/keeper
 		*/reset.go */shutdown.go daemon/notify.go`}
-	executors = area{"executors", "agent/executor internal/cptar tools/containerd"}
+	executors = area{"executors", "agent/executor internal/cptar internal/imagearchive tools/containerd"}
 	volumes   = area{"volumes", `volume.go slot.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
 		manager/state/*slot*.go manager/internal/homes internal/inventory internal/volumetar agent/lease.go
 		agent/internal/resume agent/runner agent/task internal/untar internal/writers internal/binds internal/hostpath

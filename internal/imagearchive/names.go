@@ -1,0 +1,97 @@
+package imagearchive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const (
+	// nameAnnotation has the full name of an image in the index of an archive.
+	nameAnnotation = "io.containerd.image.name"
+	dockerList     = "manifest.json"
+)
+
+// Named is a name with its index or manifest.
+type Named struct {
+	Ref  swarmnet.ImageRef
+	Root oci.Descriptor
+}
+
+// Names returns the named entries of the archive as they are. A name may occur more than once.
+func (a *Archive) Names() (all []Named, err error) {
+	index, isOCI := a.files[oci.ImageIndexFile]
+	list, isDocker := a.files[dockerList]
+	if !isOCI && !isDocker {
+		return nil, errNoArchive
+	}
+	if isOCI {
+		all, err = a.ociNames(index)
+	}
+	if isDocker && err == nil && len(all) == 0 {
+		all, err = a.dockerNames(list)
+	}
+	if err == nil && len(all) == 0 {
+		err = errors.New("no image in the archive has a name: save it as NAME:TAG, not by its id")
+	}
+	return all, err
+}
+
+func (a *Archive) ociNames(file oci.Descriptor) (all []Named, _ error) {
+	var index oci.Index
+	if err := a.Decode(file, &index); err != nil {
+		return nil, fmt.Errorf("%s of the archive: %w", oci.ImageIndexFile, err)
+	}
+	for _, d := range index.Manifests {
+		name := cmp.Or(d.Annotations[nameAnnotation], d.Annotations[oci.AnnotationRefName])
+		if !strings.ContainsAny(name, ":/") { // it is only a tag
+			continue
+		}
+		ref, err := swarmnet.ParseImage(name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, Named{ref, d})
+	}
+	return all, nil
+}
+
+// dockerNames adds a manifest for each image in Docker's older format. Its bytes must never change, because services
+// are pinned to its digest.
+func (a *Archive) dockerNames(list oci.Descriptor) (all []Named, _ error) {
+	var entries []struct {
+		Config           string
+		RepoTags, Layers []string
+	}
+	if err := a.Decode(list, &entries); err != nil {
+		return nil, fmt.Errorf("%s of the archive: %w", dockerList, err)
+	}
+	for _, entry := range entries {
+		var parts []oci.Descriptor
+		for _, name := range append([]string{entry.Config}, entry.Layers...) {
+			d, ok := a.files[path.Clean(name)]
+			if !ok {
+				return nil, fmt.Errorf("the archive lacks its file %.200q", name)
+			}
+			parts = append(parts, d)
+		}
+		m := oci.Manifest{MediaType: oci.MediaTypeImageManifest, Config: parts[0], Layers: parts[1:]}
+		m.SchemaVersion = 2
+		m.Config.MediaType = oci.MediaTypeImageConfig
+		root := a.add(m.MediaType, m)
+		for _, name := range entry.RepoTags {
+			ref, err := swarmnet.ParseImage(name)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, Named{ref, root})
+		}
+	}
+	return all, nil
+}
