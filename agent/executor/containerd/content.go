@@ -18,10 +18,11 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/imagearchive"
 )
 
 const (
-	maxDocument = 4 << 20 // size of an index, a manifest or a configuration
+	maxDocument = imagearchive.MaxDocument
 	chunkSize   = 256 << 10
 	leaseHeader = "containerd-lease"
 )

@@ -1,12 +1,9 @@
 package containerd
 
 import (
-	"archive/tar"
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"runtime"
 	"strings"
 	"testing"
@@ -58,20 +55,4 @@ func FuzzAcceptedManifestCanBeUnpacked(f *testing.F) {
 			t.Errorf("%+v", im)
 		}
 	})
-}
-
-func TestArchiveWithARepeatedLayer(t *testing.T) {
-	var b bytes.Buffer
-	w := tar.NewWriter(&b)
-	w.WriteHeader(&tar.Header{Name: "a/layer.tar", Typeflag: tar.TypeSymlink, Linkname: "../b/layer.tar"})
-	w.WriteHeader(&tar.Header{Name: "./b/layer.tar", Size: 4})
-	io.WriteString(w, "\x28\xb5\x2f\xfd")
-	w.Close()
-	files, err := readArchive(&b, func(r io.Reader) (d oci.Descriptor, err error) {
-		d.Size, err = io.Copy(io.Discard, r)
-		return d, err
-	})
-	if d := files["a/layer.tar"]; err != nil || d.Size != 4 || d.MediaType != oci.MediaTypeImageLayerZstd {
-		t.Errorf("%+v, %v", files, err)
-	}
 }

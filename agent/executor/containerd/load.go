@@ -1,170 +1,153 @@
 package containerd
 
 import (
-	"archive/tar"
-	"bufio"
-	"bytes"
-	"cmp"
-	"compress/gzip"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
-	"path"
-	"strings"
+	"runtime"
+	"slices"
 
+	"github.com/containerd/containerd/api/services/content/v1"
+	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/imagearchive"
 )
 
-var errNoArchive = errors.New("this is not an archive of images: make one with `docker save` or `podman save`")
-
-// named is an image of an archive.
-type named struct {
-	name string
-	root oci.Descriptor
+// Load stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip, zstd, xz or
+// bzip2. If one of them is damaged or does not fit this node, none gets its name.
+func (e *Engine) Load(ctx context.Context, archive io.Reader) ([]Image, error) {
+	return e.loading(ctx, func(ctx context.Context, c *client) ([]Image, error) {
+		a, err := imagearchive.Read(archive, blobStore{ctx, c})
+		if err != nil {
+			return nil, err
+		}
+		images, err := a.Images(nil)
+		if err != nil {
+			return nil, err
+		}
+		var names []imagearchive.Named
+		for _, im := range images {
+			if _, fits := im.For(runtime.GOARCH); !fits {
+				return nil, im.Misfit("this node is", runtime.GOARCH)
+			}
+			names = append(names, im.Named)
+		}
+		return c.load(ctx, a, names)
+	})
 }
 
-// Load stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip.
-func (e *Engine) Load(ctx context.Context, archive io.Reader) (out []Image, err error) {
+// CheckUpload returns an error if containerd does not answer.
+func (e *Engine) CheckUpload(ctx context.Context) error {
+	return e.do(ctx, func(*client) error { return nil })
+}
+
+// Upload is Load for an archive that a client has prepared. request gets those of the layers that the node lacks, and
+// returns the archive. The others are not collected meanwhile, even if their images are removed.
+func (e *Engine) Upload(ctx context.Context, layers []string, request func(missing []string) (io.Reader, error),
+) ([]Image, error) {
+	return e.loading(ctx, func(ctx context.Context, c *client) ([]Image, error) {
+		var missing []string
+		for _, layer := range layers {
+			stored, err := c.has(ctx, digest.Digest(layer))
+			if err != nil {
+				return nil, err
+			}
+			if !stored {
+				missing = append(missing, layer)
+			}
+		}
+		archive, err := request(missing)
+		if err != nil {
+			return nil, err
+		}
+		a, err := imagearchive.Read(archive, blobStore{ctx, c})
+		if err != nil {
+			return nil, err
+		}
+		names, err := a.Names()
+		if err != nil {
+			return nil, err
+		}
+		return c.load(ctx, a, names)
+	})
+}
+
+// loading calls load with a lease.
+func (e *Engine) loading(ctx context.Context, load func(context.Context, *client) ([]Image, error),
+) (out []Image, err error) {
+	ctx, cancel := context.WithCancel(ctx) // ends the streams of blobStore
+	defer cancel()
 	err = e.do(ctx, func(c *client) error {
 		return c.leased(ctx, func(ctx context.Context) error {
-			out, err = c.load(ctx, archive)
+			out, err = load(ctx, c)
 			return err
 		})
 	})
 	return out, err
 }
 
-func (c *client) load(ctx context.Context, archive io.Reader) (out []Image, err error) {
-	files, err := readArchive(archive, func(r io.Reader) (oci.Descriptor, error) { return c.write(ctx, r) })
-	if err != nil {
-		return nil, err
-	}
-	var all []named
-	if index, ok := files[oci.ImageIndexFile]; ok {
-		all, err = c.ociImages(ctx, index)
-	} else {
-		all, err = c.dockerImages(ctx, files)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if len(all) == 0 {
-		return nil, errors.New("no image in the archive has a name: save it as NAME:TAG, not by its id")
-	}
-	for _, n := range all {
-		ref, err := swarmnet.ParseImage(n.name)
+// load unpacks all images before it names the first.
+func (c *client) load(ctx context.Context, a *imagearchive.Archive, names []imagearchive.Named) ([]Image, error) {
+	var trees []tree
+	for _, n := range names {
+		t, err := c.unpackFrom(ctx, a, n.Root)
 		if err != nil {
-			return out, err
+			return nil, about(n.Ref, plain(err))
 		}
-		var im Image
-		t, err := walk(ctx, n.root, c.read)
-		if err == nil {
-			im, err = c.install(ctx, ref, t, map[string]string{loadedLabel: "true"})
-		}
+		trees = append(trees, t)
+	}
+	var out []Image
+	for i, n := range names {
+		im, err := c.install(ctx, n.Ref, trees[i], map[string]string{loadedLabel: "true"})
 		if err != nil {
-			return out, about(ref, plain(err))
+			return out, about(n.Ref, plain(err))
 		}
 		out = append(out, im)
 	}
 	return out, nil
 }
 
-// readArchive passes each file to store, and returns the results by name. Their media type is that of a layer.
-func readArchive(archive io.Reader, store func(io.Reader) (oci.Descriptor, error)) (map[string]oci.Descriptor, error) {
-	archive, kind := sniff(archive)
-	if kind == oci.MediaTypeImageLayerGzip {
-		var err error
-		if archive, err = gzip.NewReader(archive); err != nil {
-			return nil, errNoArchive
+// unpackFrom makes sure that containerd has all parts of an archive's image, and unpacks it.
+func (c *client) unpackFrom(ctx context.Context, a *imagearchive.Archive, root oci.Descriptor) (tree, error) {
+	t, err := walk(ctx, root, func(_ context.Context, d oci.Descriptor, into any) error { return a.Decode(d, into) })
+	if err != nil {
+		return t, err
+	}
+	for _, d := range slices.Concat(t.path, t.layers) {
+		stored, err := c.has(ctx, d.Digest)
+		if err != nil {
+			return t, err
+		}
+		if stored {
+			continue
+		}
+		implied, err := a.Open(d.Digest)
+		if err != nil {
+			return t, err
+		}
+		if _, err := c.write(ctx, implied); err != nil {
+			return t, err
 		}
 	}
-	files, links := map[string]oci.Descriptor{}, map[string]string{}
-	for r := tar.NewReader(archive); ; {
-		h, err := r.Next()
-		switch {
-		case err == io.EOF:
-			for name, target := range links { // Docker saves a repeated layer as a link
-				if d, ok := files[target]; ok {
-					files[name] = d
-				}
-			}
-			return files, nil
-		case err != nil && len(files) == 0:
-			return nil, errNoArchive
-		case err != nil:
-			return nil, fmt.Errorf("the archive is damaged: %w", err)
-		case h.Typeflag == tar.TypeSymlink:
-			links[path.Clean(h.Name)] = path.Join(path.Dir(h.Name), h.Linkname)
-		case h.Typeflag == tar.TypeReg:
-			file, kind := sniff(r)
-			d, err := store(file)
-			if err != nil {
-				return nil, fmt.Errorf("cannot store %q of the archive: %w", h.Name, plain(err))
-			}
-			d.MediaType = kind
-			files[path.Clean(h.Name)] = d
-		}
-	}
+	return t, c.unpack(ctx, t)
 }
 
-// sniff returns a reader with the content of r, and the media type of a layer with its compression.
-func sniff(r io.Reader) (io.Reader, string) {
-	buffered := bufio.NewReader(r)
-	switch magic, _ := buffered.Peek(4); {
-	case bytes.HasPrefix(magic, []byte("\x1f\x8b")):
-		return buffered, oci.MediaTypeImageLayerGzip
-	case string(magic) == "\x28\xb5\x2f\xfd":
-		return buffered, oci.MediaTypeImageLayerZstd
-	}
-	return buffered, oci.MediaTypeImageLayer
+// blobStore is containerd's content store during one load. Its context has a lease.
+type blobStore struct {
+	ctx context.Context
+	c   *client
 }
 
-func (c *client) ociImages(ctx context.Context, file oci.Descriptor) (out []named, err error) {
-	var index oci.Index
-	err = c.read(ctx, file, &index)
-	for _, d := range index.Manifests {
-		name := cmp.Or(d.Annotations[nameAnnotation], d.Annotations[oci.AnnotationRefName])
-		if strings.ContainsAny(name, ":/") { // otherwise it is only a tag
-			out = append(out, named{name, d})
-		}
-	}
-	return out, err
+func (s blobStore) Put(r io.Reader) (oci.Descriptor, error) {
+	d, err := s.c.write(s.ctx, r)
+	return d, plain(err)
 }
 
-// dockerImages writes a manifest for each image in Docker's older format. Its digest is the same on each node.
-func (c *client) dockerImages(ctx context.Context, files map[string]oci.Descriptor) (out []named, err error) {
-	list, ok := files["manifest.json"]
-	if !ok {
-		return nil, errNoArchive
-	}
-	var entries []dockerEntry
-	if err := c.read(ctx, list, &entries); err != nil {
+func (s blobStore) Open(d digest.Digest) (io.Reader, error) {
+	stream, err := s.c.content.Read(s.ctx, &content.ReadContentRequest{Digest: d.String()})
+	if err != nil {
 		return nil, err
 	}
-	for _, entry := range entries {
-		var parts []oci.Descriptor
-		for _, name := range append([]string{entry.Config}, entry.Layers...) {
-			d, ok := files[path.Clean(name)]
-			if !ok {
-				return nil, fmt.Errorf("the archive lacks its file %q", name)
-			}
-			parts = append(parts, d)
-		}
-		m := oci.Manifest{MediaType: oci.MediaTypeImageManifest, Config: parts[0], Layers: parts[1:]}
-		m.SchemaVersion, m.Config.MediaType = 2, oci.MediaTypeImageConfig
-		text, _ := json.Marshal(m) // texts and numbers cannot fail
-		root, err := c.write(ctx, bytes.NewReader(text))
-		if err != nil {
-			return nil, err
-		}
-		root.MediaType = m.MediaType
-		for _, name := range entry.RepoTags {
-			out = append(out, named{name, root})
-		}
-	}
-	return out, nil
+	return chunks.Reader(stream.Recv), nil
 }

@@ -779,6 +779,199 @@ func (x *LoadImagesRequest) GetData() []byte {
 	return nil
 }
 
+// CheckUploadRequest has no fields.
+type CheckUploadRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckUploadRequest) Reset() {
+	*x = CheckUploadRequest{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckUploadRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckUploadRequest) ProtoMessage() {}
+
+func (x *CheckUploadRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckUploadRequest.ProtoReflect.Descriptor instead.
+func (*CheckUploadRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+}
+
+// CheckUploadResponse describes the node.
+type CheckUploadResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its architecture, such as "amd64".
+	Architecture  string `protobuf:"bytes,1,opt,name=architecture,proto3" json:"architecture,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckUploadResponse) Reset() {
+	*x = CheckUploadResponse{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckUploadResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckUploadResponse) ProtoMessage() {}
+
+func (x *CheckUploadResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckUploadResponse.ProtoReflect.Descriptor instead.
+func (*CheckUploadResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *CheckUploadResponse) GetArchitecture() string {
+	if x != nil {
+		return x.Architecture
+	}
+	return ""
+}
+
+// UploadImagesRequest is the offer, or a part of the archive.
+type UploadImagesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the first message: the digests of all layers.
+	Layers []string `protobuf:"bytes,1,rep,name=layers,proto3" json:"layers,omitempty"`
+	// In later messages: the next bytes of the archive. Each of its names has one index or manifest, which is not changed.
+	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadImagesRequest) Reset() {
+	*x = UploadImagesRequest{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadImagesRequest) ProtoMessage() {}
+
+func (x *UploadImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadImagesRequest.ProtoReflect.Descriptor instead.
+func (*UploadImagesRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *UploadImagesRequest) GetLayers() []string {
+	if x != nil {
+		return x.Layers
+	}
+	return nil
+}
+
+func (x *UploadImagesRequest) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+// UploadImagesResponse is one of the node's two answers.
+type UploadImagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the first message: the digests of the layers that the archive must have.
+	Missing []string `protobuf:"bytes,1,rep,name=missing,proto3" json:"missing,omitempty"`
+	// In the second message: the images, in the order of the archive.
+	Images        []*Image `protobuf:"bytes,2,rep,name=images,proto3" json:"images,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadImagesResponse) Reset() {
+	*x = UploadImagesResponse{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadImagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadImagesResponse) ProtoMessage() {}
+
+func (x *UploadImagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadImagesResponse.ProtoReflect.Descriptor instead.
+func (*UploadImagesResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *UploadImagesResponse) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *UploadImagesResponse) GetImages() []*Image {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
 // ListImagesRequest chooses the details of images.
 type ListImagesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -790,7 +983,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +995,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +1008,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListImagesRequest) GetHistory() bool {
@@ -838,7 +1031,7 @@ type ImageList struct {
 
 func (x *ImageList) Reset() {
 	*x = ImageList{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +1043,7 @@ func (x *ImageList) String() string {
 func (*ImageList) ProtoMessage() {}
 
 func (x *ImageList) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +1056,7 @@ func (x *ImageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageList.ProtoReflect.Descriptor instead.
 func (*ImageList) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ImageList) GetImages() []*Image {
@@ -893,7 +1086,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1098,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -918,7 +1111,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RemoveImageRequest) GetRef() string {
@@ -944,7 +1137,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1149,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1162,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
 }
 
 // PruneImagesRequest chooses among the images that nothing needs.
@@ -985,7 +1178,7 @@ type PruneImagesRequest struct {
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1190,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1203,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PruneImagesRequest) GetAll() bool {
@@ -1040,7 +1233,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1245,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1258,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CreateVolumeRequest) GetName() string {
@@ -1091,7 +1284,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1103,7 +1296,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1116,7 +1309,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{20}
 }
 
 // Volume is a named directory of a node for containers.
@@ -1140,7 +1333,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1345,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1358,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Volume) GetName() string {
@@ -1223,7 +1416,7 @@ type CheckVolumesResponse struct {
 
 func (x *CheckVolumesResponse) Reset() {
 	*x = CheckVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1235,7 +1428,7 @@ func (x *CheckVolumesResponse) String() string {
 func (*CheckVolumesResponse) ProtoMessage() {}
 
 func (x *CheckVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1248,7 +1441,7 @@ func (x *CheckVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckVolumesResponse.ProtoReflect.Descriptor instead.
 func (*CheckVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CheckVolumesResponse) GetWarnings() []string {
@@ -1278,7 +1471,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1483,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1496,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListVolumesRequest) GetName() string {
@@ -1331,7 +1524,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1536,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1549,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -1375,7 +1568,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1580,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1593,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{25}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
@@ -1469,7 +1662,16 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05image\x18\x03 \x01(\v2\x12.swarmnet.v1.ImageR\x05image\x12\x12\n" +
 	"\x04note\x18\x04 \x01(\tR\x04note\"'\n" +
 	"\x11LoadImagesRequest\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"-\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\x14\n" +
+	"\x12CheckUploadRequest\"9\n" +
+	"\x13CheckUploadResponse\x12\"\n" +
+	"\farchitecture\x18\x01 \x01(\tR\farchitecture\"A\n" +
+	"\x13UploadImagesRequest\x12\x16\n" +
+	"\x06layers\x18\x01 \x03(\tR\x06layers\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\\\n" +
+	"\x14UploadImagesResponse\x12\x18\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\x12*\n" +
+	"\x06images\x18\x02 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\"-\n" +
 	"\x11ListImagesRequest\x12\x18\n" +
 	"\ahistory\x18\x14 \x01(\bR\ahistory\"S\n" +
 	"\tImageList\x12*\n" +
@@ -1504,14 +1706,16 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\x89\b\n" +
+	"\x14RemoveVolumeResponse2\xc2\t\n" +
 	"\x06Images\x12W\n" +
 	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
 	"\n" +
 	"CheckLogin\x12\x1e.swarmnet.v1.CheckLoginRequest\x1a\x1f.swarmnet.v1.CheckLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\tPullImage\x12\x19.swarmnet.v1.ImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12M\n" +
 	"\n" +
-	"LoadImages\x12\x1e.swarmnet.v1.LoadImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04(\x01\x12O\n" +
+	"LoadImages\x12\x1e.swarmnet.v1.LoadImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04(\x01\x12W\n" +
+	"\vCheckUpload\x12\x1f.swarmnet.v1.CheckUploadRequest\x1a .swarmnet.v1.CheckUploadResponse\"\x05\x8a\xb5\x18\x01\x04\x12^\n" +
+	"\fUploadImages\x12 .swarmnet.v1.UploadImagesRequest\x1a!.swarmnet.v1.UploadImagesResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12O\n" +
 	"\n" +
 	"ListImages\x12\x1e.swarmnet.v1.ListImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12W\n" +
 	"\vRemoveImage\x12\x1f.swarmnet.v1.RemoveImageRequest\x1a .swarmnet.v1.RemoveImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12M\n" +
@@ -1536,7 +1740,7 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
@@ -1548,79 +1752,88 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ResolveImageResponse)(nil),  // 7: swarmnet.v1.ResolveImageResponse
 	(*PullProgress)(nil),          // 8: swarmnet.v1.PullProgress
 	(*LoadImagesRequest)(nil),     // 9: swarmnet.v1.LoadImagesRequest
-	(*ListImagesRequest)(nil),     // 10: swarmnet.v1.ListImagesRequest
-	(*ImageList)(nil),             // 11: swarmnet.v1.ImageList
-	(*RemoveImageRequest)(nil),    // 12: swarmnet.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 13: swarmnet.v1.RemoveImageResponse
-	(*PruneImagesRequest)(nil),    // 14: swarmnet.v1.PruneImagesRequest
-	(*CreateVolumeRequest)(nil),   // 15: swarmnet.v1.CreateVolumeRequest
-	(*CreateVolumeResponse)(nil),  // 16: swarmnet.v1.CreateVolumeResponse
-	(*Volume)(nil),                // 17: swarmnet.v1.Volume
-	(*CheckVolumesResponse)(nil),  // 18: swarmnet.v1.CheckVolumesResponse
-	(*ListVolumesRequest)(nil),    // 19: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 20: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 21: swarmnet.v1.RemoveVolumeResponse
-	nil,                           // 22: swarmnet.v1.ImageConfig.LabelsEntry
-	nil,                           // 23: swarmnet.v1.CheckVolumesResponse.WritersEntry
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
-	(*RegistryLogin)(nil),         // 25: swarmnet.v1.RegistryLogin
-	(PullPolicy)(0),               // 26: swarmnet.v1.PullPolicy
-	(*VolumeNames)(nil),           // 27: swarmnet.v1.VolumeNames
-	(*VolumeOptions)(nil),         // 28: swarmnet.v1.VolumeOptions
-	(*VolumeReport)(nil),          // 29: swarmnet.v1.VolumeReport
-	(*VolumeSize)(nil),            // 30: swarmnet.v1.VolumeSize
-	(*ObjectRef)(nil),             // 31: swarmnet.v1.ObjectRef
+	(*CheckUploadRequest)(nil),    // 10: swarmnet.v1.CheckUploadRequest
+	(*CheckUploadResponse)(nil),   // 11: swarmnet.v1.CheckUploadResponse
+	(*UploadImagesRequest)(nil),   // 12: swarmnet.v1.UploadImagesRequest
+	(*UploadImagesResponse)(nil),  // 13: swarmnet.v1.UploadImagesResponse
+	(*ListImagesRequest)(nil),     // 14: swarmnet.v1.ListImagesRequest
+	(*ImageList)(nil),             // 15: swarmnet.v1.ImageList
+	(*RemoveImageRequest)(nil),    // 16: swarmnet.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 17: swarmnet.v1.RemoveImageResponse
+	(*PruneImagesRequest)(nil),    // 18: swarmnet.v1.PruneImagesRequest
+	(*CreateVolumeRequest)(nil),   // 19: swarmnet.v1.CreateVolumeRequest
+	(*CreateVolumeResponse)(nil),  // 20: swarmnet.v1.CreateVolumeResponse
+	(*Volume)(nil),                // 21: swarmnet.v1.Volume
+	(*CheckVolumesResponse)(nil),  // 22: swarmnet.v1.CheckVolumesResponse
+	(*ListVolumesRequest)(nil),    // 23: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 24: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 25: swarmnet.v1.RemoveVolumeResponse
+	nil,                           // 26: swarmnet.v1.ImageConfig.LabelsEntry
+	nil,                           // 27: swarmnet.v1.CheckVolumesResponse.WritersEntry
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
+	(*RegistryLogin)(nil),         // 29: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 30: swarmnet.v1.PullPolicy
+	(*VolumeNames)(nil),           // 31: swarmnet.v1.VolumeNames
+	(*VolumeOptions)(nil),         // 32: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 33: swarmnet.v1.VolumeReport
+	(*VolumeSize)(nil),            // 34: swarmnet.v1.VolumeSize
+	(*ObjectRef)(nil),             // 35: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	24, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	28, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
 	3,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
 	2,  // 2: swarmnet.v1.Image.history:type_name -> swarmnet.v1.BuildStep
-	24, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
-	22, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
-	25, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	26, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	25, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	27, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
+	28, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
+	26, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
+	29, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	30, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	29, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	31, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
 	1,  // 9: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
-	1,  // 10: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	24, // 11: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	28, // 12: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	28, // 13: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	29, // 14: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	30, // 15: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
-	23, // 16: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
-	17, // 17: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	6,  // 18: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	4,  // 19: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	6,  // 20: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	9,  // 21: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	10, // 22: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	12, // 23: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	14, // 24: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	15, // 25: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	19, // 26: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	31, // 27: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	31, // 28: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	27, // 29: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 30: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	7,  // 31: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 32: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	8,  // 33: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	11, // 34: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	11, // 35: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	13, // 36: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	11, // 37: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	16, // 38: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	20, // 39: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	21, // 40: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	21, // 41: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	18, // 42: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 43: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	31, // [31:44] is the sub-list for method output_type
-	18, // [18:31] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	1,  // 10: swarmnet.v1.UploadImagesResponse.images:type_name -> swarmnet.v1.Image
+	1,  // 11: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
+	28, // 12: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	32, // 13: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	32, // 14: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	33, // 15: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	34, // 16: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	27, // 17: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
+	21, // 18: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	6,  // 19: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	4,  // 20: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	6,  // 21: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	9,  // 22: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	10, // 23: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
+	12, // 24: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
+	14, // 25: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	16, // 26: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	18, // 27: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	19, // 28: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	23, // 29: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	35, // 30: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	35, // 31: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	31, // 32: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 33: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	7,  // 34: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	5,  // 35: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	8,  // 36: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	15, // 37: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	11, // 38: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
+	13, // 39: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
+	15, // 40: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	17, // 41: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	15, // 42: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	20, // 43: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	24, // 44: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	25, // 45: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	25, // 46: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	22, // 47: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 48: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	34, // [34:49] is the sub-list for method output_type
+	19, // [19:34] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1639,7 +1852,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

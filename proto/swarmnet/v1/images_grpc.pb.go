@@ -23,6 +23,8 @@ const (
 	Images_CheckLogin_FullMethodName        = "/swarmnet.v1.Images/CheckLogin"
 	Images_PullImage_FullMethodName         = "/swarmnet.v1.Images/PullImage"
 	Images_LoadImages_FullMethodName        = "/swarmnet.v1.Images/LoadImages"
+	Images_CheckUpload_FullMethodName       = "/swarmnet.v1.Images/CheckUpload"
+	Images_UploadImages_FullMethodName      = "/swarmnet.v1.Images/UploadImages"
 	Images_ListImages_FullMethodName        = "/swarmnet.v1.Images/ListImages"
 	Images_RemoveImage_FullMethodName       = "/swarmnet.v1.Images/RemoveImage"
 	Images_PruneImages_FullMethodName       = "/swarmnet.v1.Images/PruneImages"
@@ -46,8 +48,14 @@ type ImagesClient interface {
 	CheckLogin(ctx context.Context, in *CheckLoginRequest, opts ...grpc.CallOption) (*CheckLoginResponse, error)
 	// PullImage makes sure that the node has an image. The last message has the image.
 	PullImage(ctx context.Context, in *ImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PullProgress], error)
-	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip.
+	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip,
+	// zstd, xz or bzip2.
 	LoadImages(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[LoadImagesRequest, ImageList], error)
+	// CheckUpload tells which images the node can take. It fails if containerd does not answer.
+	CheckUpload(ctx context.Context, in *CheckUploadRequest, opts ...grpc.CallOption) (*CheckUploadResponse, error)
+	// UploadImages is LoadImages without the layers that the node has. The client offers layers, and the node answers with
+	// the missing ones. It keeps the others until the call ends. Then the client sends an archive and closes its side.
+	UploadImages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[UploadImagesRequest, UploadImagesResponse], error)
 	// ListImages returns the node's images, ordered by name.
 	ListImages(ctx context.Context, in *ListImagesRequest, opts ...grpc.CallOption) (*ImageList, error)
 	// RemoveImage removes an image.
@@ -125,6 +133,29 @@ func (c *imagesClient) LoadImages(ctx context.Context, opts ...grpc.CallOption) 
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Images_LoadImagesClient = grpc.ClientStreamingClient[LoadImagesRequest, ImageList]
+
+func (c *imagesClient) CheckUpload(ctx context.Context, in *CheckUploadRequest, opts ...grpc.CallOption) (*CheckUploadResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckUploadResponse)
+	err := c.cc.Invoke(ctx, Images_CheckUpload_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *imagesClient) UploadImages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[UploadImagesRequest, UploadImagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Images_ServiceDesc.Streams[2], Images_UploadImages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[UploadImagesRequest, UploadImagesResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Images_UploadImagesClient = grpc.BidiStreamingClient[UploadImagesRequest, UploadImagesResponse]
 
 func (c *imagesClient) ListImages(ctx context.Context, in *ListImagesRequest, opts ...grpc.CallOption) (*ImageList, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -219,8 +250,14 @@ type ImagesServer interface {
 	CheckLogin(context.Context, *CheckLoginRequest) (*CheckLoginResponse, error)
 	// PullImage makes sure that the node has an image. The last message has the image.
 	PullImage(*ImageRequest, grpc.ServerStreamingServer[PullProgress]) error
-	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip.
+	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip,
+	// zstd, xz or bzip2.
 	LoadImages(grpc.ClientStreamingServer[LoadImagesRequest, ImageList]) error
+	// CheckUpload tells which images the node can take. It fails if containerd does not answer.
+	CheckUpload(context.Context, *CheckUploadRequest) (*CheckUploadResponse, error)
+	// UploadImages is LoadImages without the layers that the node has. The client offers layers, and the node answers with
+	// the missing ones. It keeps the others until the call ends. Then the client sends an archive and closes its side.
+	UploadImages(grpc.BidiStreamingServer[UploadImagesRequest, UploadImagesResponse]) error
 	// ListImages returns the node's images, ordered by name.
 	ListImages(context.Context, *ListImagesRequest) (*ImageList, error)
 	// RemoveImage removes an image.
@@ -258,6 +295,12 @@ func (UnimplementedImagesServer) PullImage(*ImageRequest, grpc.ServerStreamingSe
 }
 func (UnimplementedImagesServer) LoadImages(grpc.ClientStreamingServer[LoadImagesRequest, ImageList]) error {
 	return status.Error(codes.Unimplemented, "method LoadImages not implemented")
+}
+func (UnimplementedImagesServer) CheckUpload(context.Context, *CheckUploadRequest) (*CheckUploadResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckUpload not implemented")
+}
+func (UnimplementedImagesServer) UploadImages(grpc.BidiStreamingServer[UploadImagesRequest, UploadImagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method UploadImages not implemented")
 }
 func (UnimplementedImagesServer) ListImages(context.Context, *ListImagesRequest) (*ImageList, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListImages not implemented")
@@ -357,6 +400,31 @@ func _Images_LoadImages_Handler(srv interface{}, stream grpc.ServerStream) error
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Images_LoadImagesServer = grpc.ClientStreamingServer[LoadImagesRequest, ImageList]
+
+func _Images_CheckUpload_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckUploadRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).CheckUpload(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_CheckUpload_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).CheckUpload(ctx, req.(*CheckUploadRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Images_UploadImages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(ImagesServer).UploadImages(&grpc.GenericServerStream[UploadImagesRequest, UploadImagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Images_UploadImagesServer = grpc.BidiStreamingServer[UploadImagesRequest, UploadImagesResponse]
 
 func _Images_ListImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListImagesRequest)
@@ -518,6 +586,10 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Images_CheckLogin_Handler,
 		},
 		{
+			MethodName: "CheckUpload",
+			Handler:    _Images_CheckUpload_Handler,
+		},
+		{
 			MethodName: "ListImages",
 			Handler:    _Images_ListImages_Handler,
 		},
@@ -559,6 +631,12 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "LoadImages",
 			Handler:       _Images_LoadImages_Handler,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "UploadImages",
+			Handler:       _Images_UploadImages_Handler,
+			ServerStreams: true,
 			ClientStreams: true,
 		},
 	},

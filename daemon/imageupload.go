@@ -1,0 +1,41 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/swarmnet/swarmnet/internal/chunks"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (s imagesServer) CheckUpload(ctx context.Context, _ *pb.CheckUploadRequest) (*pb.CheckUploadResponse, error) {
+	return &pb.CheckUploadResponse{Architecture: runtime.GOARCH}, imageError(s.d.containers.CheckUpload(ctx))
+}
+
+func (s imagesServer) UploadImages(stream pb.Images_UploadImagesServer) error {
+	offer, err := stream.Recv()
+	if err != nil && err != io.EOF {
+		return err
+	}
+	if len(offer.GetLayers()) == 0 || len(offer.GetData()) > 0 {
+		return badRequest(errors.New("the first message must have layers and no data"))
+	}
+	for _, layer := range offer.GetLayers() {
+		if err := digest.Digest(layer).Validate(); err != nil {
+			return badRequest(fmt.Errorf("layer %.80q: %w", layer, err))
+		}
+	}
+	request := func(missing []string) (io.Reader, error) {
+		return chunks.Reader(stream.Recv), stream.Send(&pb.UploadImagesResponse{Missing: missing})
+	}
+	loaded, err := s.d.containers.Upload(stream.Context(), offer.GetLayers(), request)
+	if err != nil {
+		return imageError(err)
+	}
+	return stream.Send(&pb.UploadImagesResponse{Images: imagesToProto(loaded...)})
+}
