@@ -29,15 +29,6 @@ func (fakeImages) RemoveImage(_ context.Context, r *pb.RemoveImageRequest) (*pb.
 	return nil, status.Errorf(codes.NotFound, "the fake cannot remove %s, force=%v", r.GetRef(), r.GetForce())
 }
 
-func (fakeImages) LoadImages(stream pb.Images_LoadImagesServer) error {
-	r, err := stream.Recv()
-	if err != nil {
-		return err
-	}
-	named := &pb.Image{Repository: strings.TrimSpace(string(r.GetData())), Tag: "1"}
-	return stream.SendAndClose(&pb.ImageList{Images: []*pb.Image{named}})
-}
-
 func (fakeImages) ListVolumes(context.Context, *pb.ListVolumesRequest) (*pb.ListVolumesResponse, error) {
 	return &pb.ListVolumesResponse{Volumes: []*pb.Volume{{Name: "data", Path: "/volumes/data"}}}, nil
 }

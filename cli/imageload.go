@@ -1,81 +1,94 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
+	"time"
 
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/spf13/cobra"
 
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
 func (a *app) imageLoadCmd() *cobra.Command {
 	var input string
 	var quiet bool
-	cmd := &cobra.Command{Use: "load", Short: "Load images from an archive into this node", Args: exactly(),
-		Long: `Load the images of an archive of "docker save" or "podman save" into this node. It may be compressed
-with gzip. Other nodes fetch an image when a service needs it there. With --host and without --node,
-the archive goes to a manager with containerd, or else to a worker.`,
+	var platforms []string
+	cmd := &cobra.Command{Use: "load", Short: "Load images from an archive", Args: exactly(),
+		Long: `Load the images of an archive of "docker save" or "podman save". It may be compressed with gzip, zstd,
+xz or bzip2. Only the layers that a node lacks are sent.
+
+Without --node, each platform of the archive goes to one node that runs it: this node, or else a
+manager, or else a worker. Other nodes fetch an image when a service needs it there.`,
 		Example:           "  swarmnet image load -i shop.tar.gz",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			only, err := ordered.Convert(platforms, imagearchive.ParsePlatform)
+			if err != nil {
+				return usagef("--platform: %v", err)
+			}
 			if input == "" && isTerminal(a.stdin) {
 				return usagef("the archive is missing: give it on standard input, or with -i FILE")
 			}
 			if input == "" {
-				return a.load(cmd.Context(), a.stdin, quiet)
+				return a.load(cmd.Context(), a.stdin, quiet, only...)
 			}
 			f, err := os.Open(input)
 			if err != nil {
 				return err
 			}
 			defer f.Close()
-			return a.load(cmd.Context(), f, quiet)
+			return a.load(cmd.Context(), f, quiet, only...)
 		}}
 	cmd.Flags().StringVarP(&input, "input", "i", "", "`file` to read instead of standard input")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "show no progress")
+	cmd.Flags().StringSliceVar(&platforms, "platform", nil, "load only these `platforms`, such as linux/amd64")
+	a.mustCompleteFlag(cmd, "platform", cobra.FixedCompletions(
+		[]string{"linux/386", "linux/amd64", "linux/arm/v7", "linux/arm64"}, cobra.ShellCompDirectiveNoFileComp))
 	a.mustCompleteFlag(cmd, "input", completeCommand)
 	return cmd
 }
 
-func (a *app) load(ctx context.Context, archive io.Reader, quiet bool) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if !a.hasNode() {
-		n, err := a.ops().NodeForImages(ctx)
-		if err != nil {
-			return err
-		}
-		a.node = string(n.ID)
-		a.note("loading into node " + n.Name())
-	}
+// load loads an archive, or only some of its platforms, and prints the names of its images.
+func (a *app) load(ctx context.Context, archive io.Reader, quiet bool, only ...oci.Platform) error {
 	m := newMeter(a.stderr)
+	options := ops.LoadOptions{Platforms: only, NodeChosen: a.node != "", Note: func(line string) {
+		m.close()
+		a.note(line)
+	}}
 	if !quiet {
-		archive = io.TeeReader(archive, m)
+		options.Progress = m.showLoad
 	}
-	images, err := a.images(ctx)
-	if err != nil {
-		return err
-	}
-	stream, err := images.LoadImages(ctx)
-	if err != nil {
-		return err
-	}
-	for buf := make([]byte, 256<<10); err == nil; {
-		var n int
-		if n, err = archive.Read(buf); n > 0 {
-			err = cmp.Or(err, stream.Send(&pb.LoadImagesRequest{Data: buf[:n]})) // io.EOF: the daemon has answered
-		}
-	}
-	if m.close(); err != io.EOF {
-		return err
-	}
-	loaded, err := stream.CloseAndRecv()
-	for _, m := range loaded.GetImages() {
-		fmt.Fprintln(a.stdout, "Loaded image:", imageName(m))
+	loaded, err := a.ops().LoadImages(ctx, archive, options)
+	m.close()
+	for _, im := range loaded {
+		fmt.Fprintln(a.stdout, "Loaded image:", im.Ref.Short())
 	}
 	return err
+}
+
+func (m *meter) showLoad(p ops.LoadProgress) {
+	pause := 10 * time.Second
+	if m.live {
+		pause = time.Second / 2
+	}
+	sent := p.Total > 0 && p.Done == p.Total
+	urgent := sent && m.live // no further progress comes while the node unpacks
+	if time.Since(m.shown) < pause && !urgent {
+		return
+	}
+	m.shown = time.Now()
+	switch done := decimalSize(uint64(p.Done)); {
+	case p.Total == 0:
+		m.show(done + " read")
+	case sent:
+		m.show(fmt.Sprintf("%s sent, unpacking on %s", done, p.Node))
+	default:
+		m.show(fmt.Sprintf("%s of %s sent to %s", done, decimalSize(uint64(p.Total)), p.Node))
+	}
 }

@@ -1,22 +1,111 @@
 package ops
 
 import (
-	"cmp"
 	"context"
-	"errors"
+	"fmt"
+	"io"
 	"slices"
 
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
+
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// NodeForImages returns a node on which to load images for the whole cluster: a manager if one has containerd.
-func (c Client) NodeForImages(ctx context.Context) (Node, error) {
-	nodes, err := c.Nodes(ctx)
-	nodes = slices.DeleteFunc(nodes, func(n Node) bool {
-		return n.Status.State != swarmnet.NodeReady || n.Description.Containerd == ""
-	})
-	if len(nodes) == 0 {
-		return Node{}, cmp.Or(err, errors.New("no node is ready and has containerd: see `swarmnet doctor`"))
+// LoadOptions are the settings of LoadImages.
+type LoadOptions struct {
+	// Platforms are those to load. Empty: all.
+	Platforms []oci.Platform
+	// NodeChosen means that the client's requests are relayed to a node, and that no other may get the images.
+	NodeChosen bool
+	// Note gets a line for each node that was chosen, and for each platform that was skipped. It may be nil.
+	Note func(line string)
+	// Progress may be nil.
+	Progress func(LoadProgress)
+}
+
+// LoadProgress is the state of a load.
+type LoadProgress struct {
+	Node        string // empty while the archive is read
+	Done, Total int64  // bytes before compression; Total is 0 while the archive is read
+}
+
+// LoadedImage is a name that LoadImages has loaded.
+type LoadedImage struct {
+	Ref       swarmnet.ImageRef // with the digest that the client has computed; it may lack a tag
+	Platforms []string          // those whose layers a node got, as OS/ARCHITECTURE, in order
+	Nodes     []swarmnet.NodeID // none for a node outside a cluster
+}
+
+// LoadImages loads an archive into one node for each of its platforms. The client's own node comes first. Nothing is
+// sent unless each image fits a node, and a node gets only the layers that it lacks.
+func (c Client) LoadImages(ctx context.Context, r io.Reader, o LoadOptions) ([]LoadedImage, error) {
+	if o.Note == nil {
+		o.Note = func(string) {}
 	}
-	return nodes[max(0, slices.IndexFunc(nodes, func(n Node) bool { return n.Spec.Role == swarmnet.RoleManager }))], nil
+	if o.Progress == nil {
+		o.Progress = func(LoadProgress) {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	plan, err := c.newLoadPlan(ctx, o) // before the archive, which may take minutes
+	if err != nil {
+		return nil, err
+	}
+	archive, err := imagearchive.Open(ctx, r, func(n int64) { o.Progress(LoadProgress{Done: n}) })
+	if err != nil {
+		return nil, err
+	}
+	defer archive.Close()
+	images, err := archive.Images(o.Platforms)
+	if err != nil {
+		return nil, err
+	}
+	if err := plan.assign(ctx, images); err != nil {
+		return nil, err
+	}
+	loaded := make([]LoadedImage, len(images))
+	for _, t := range plan.targets {
+		if t != plan.own {
+			o.Note("loading into node " + t.name)
+		}
+		answer, err := t.upload(ctx, archive.Archive, o.Progress)
+		if err != nil && len(plan.targets) > 1 {
+			return nil, fmt.Errorf("node %s: %s", t.name, Message(err))
+		}
+		if err != nil {
+			return nil, err
+		}
+		if err := t.confirm(answer, loaded); err != nil {
+			return nil, err
+		}
+	}
+	return loaded, nil
+}
+
+// confirm compares a node's answer with the archive, and adds the node to loaded.
+func (t *loadTarget) confirm(answer []*pb.Image, loaded []LoadedImage) error {
+	if len(answer) != len(t.shares) {
+		return fmt.Errorf("node %s has loaded %d images instead of %d", t.name, len(answer), len(t.shares))
+	}
+	for i, s := range t.shares {
+		im := &loaded[s.index]
+		im.Ref = s.Ref
+		im.Ref.Digest = s.Root.Digest.String()
+		if got := answer[i].GetDigest(); got != im.Ref.Digest {
+			return fmt.Errorf("node %s has loaded %s as %.80q, but its digest is %s",
+				t.name, s.Ref.Short(), got, im.Ref.Digest)
+		}
+		for _, v := range s.variants {
+			if len(s.variants) == 1 || v.Config.Architecture == answer[i].GetConfig().GetArchitecture() {
+				im.Platforms = append(im.Platforms, v.Platform())
+			}
+		}
+		slices.Sort(im.Platforms)
+		if t.id != "" {
+			im.Nodes = append(im.Nodes, t.id)
+		}
+	}
+	return nil
 }
