@@ -50,6 +50,7 @@ func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout tim
 				out.Copies = append(out.Copies, c)
 			}
 		})
+	joinPlatforms(out.Copies, nodes)
 	slices.SortStableFunc(out.Copies, func(a, b *pb.ImageCopy) int { // among equals, the quickest node stays first
 		return b.GetLoaded().AsTime().Compare(a.GetLoaded().AsTime())
 	})

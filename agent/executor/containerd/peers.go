@@ -82,7 +82,7 @@ func (e *Engine) Copies(ctx context.Context, refs []swarmnet.ImageRef) ([][]Copy
 		return c.versions(ctx, refs, func(i int, s *stored, t tree) {
 			if s.current || refs[i].Digest != "" || !s.loaded().IsZero() {
 				out[i] = append(out[i], Copy{
-					Root: t.path[0], Size: t.size(), Platforms: platformsOf(ctx, t.path[0], c.read),
+					Root: t.path[0], Size: t.size(), Platforms: c.platforms(ctx, s),
 					Loaded: s.loaded(), LoadedHere: s.loadedHere(), Volumes: t.volumes(),
 				})
 			}

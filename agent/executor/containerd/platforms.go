@@ -13,11 +13,17 @@ import (
 )
 
 // Platforms returns those of an image with a digest, as OS/ARCHITECTURE. It returns none if they cannot be found out.
+// If it was loaded under this name, they are only those that the node has, unless it is always pulled.
 func (e *Engine) Platforms(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy) (found []string) {
 	_ = e.do(ctx, func(c *client) error { // a manager needs no containerd
-		record, err := c.find(ctx, ref)
-		if record != nil {
-			found = platformsOf(ctx, rootOf(record), c.read)
+		all, err := c.list(ctx)
+		for _, s := range all {
+			switch {
+			case s.ref == ref && p != swarmnet.PullAlways:
+				found = c.platforms(ctx, s)
+			case s.ref.Digest == ref.Digest && found == nil:
+				found = platformsOf(ctx, rootOf(s.records[0]), c.read)
+			}
 		}
 		return err
 	})
@@ -25,6 +31,20 @@ func (e *Engine) Platforms(ctx context.Context, ref swarmnet.ImageRef, p swarmne
 		return e.Registries.Platforms(ctx, ref)
 	}
 	return found
+}
+
+// platforms returns those of a stored image. A loaded one has only this node's, because no registry need have the
+// others of its index.
+func (c *client) platforms(ctx context.Context, s *stored) []string {
+	root := rootOf(s.records[0])
+	if s.loaded().IsZero() {
+		return platformsOf(ctx, root, c.read)
+	}
+	t, err := walk(ctx, root, c.read)
+	if err != nil {
+		return nil
+	}
+	return []string{t.config.OS + "/" + t.config.Architecture}
 }
 
 // Platforms is like that of Engine, but always asks the registry.
