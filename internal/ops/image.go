@@ -56,7 +56,7 @@ func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before str
 	}
 	task.Container.Image = ref.String()
 	if task.Container.Image != before {
-		task.Placement.Platforms = r.GetPlatforms()
+		task.Placement.Platforms = swarmnet.PlacementPlatforms(r.GetPlatforms())
 	}
 	return pin, nil
 }
