@@ -225,7 +225,7 @@ docker-clients:
 e2e-databases: build $(LEVEL3) $(LEVEL4) $(RELEASE) traefik docker-clients .cache/later-engines ## real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools
-	.ci/install acl attr btrfs-progs e2fsprogs libarchive-tools xfsprogs
+	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd
 	$(EXPLORE) $(call containers,slow-containers)
 
 # Docker 28 and Podman 5 of Debian 14. Tests lay its usr over the /usr of a lab's node.
