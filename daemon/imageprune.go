@@ -171,5 +171,5 @@ func (s imagesServer) PruneImages(ctx context.Context, req *pb.PruneImagesReques
 		return nil, imageError(err)
 	}
 	removed, err := s.d.removeFree(ctx, free)
-	return &pb.ImageList{Images: imagesToProto(removed...)}, imageError(err)
+	return &pb.ImageList{Images: imagesToProto(removed...), Reclaimed: s.d.reclaimedBy(ctx, removed)}, imageError(err)
 }

@@ -183,7 +183,7 @@ func (c *call) pruneImages(api nodeAPI) error {
 		return err
 	}
 	after, _ := c.images(api)
-	var report image.PruneReport
+	report := image.PruneReport{SpaceReclaimed: uint64(removed.GetReclaimed())}
 	for _, im := range imageSetOf(removed) {
 		report.ImagesDeleted = append(report.ImagesDeleted, im.removal(after)...)
 	}

@@ -1024,7 +1024,9 @@ type ImageList struct {
 	// Images.
 	Images []*Image `protobuf:"bytes,1,rep,name=images,proto3" json:"images,omitempty"`
 	// For LoadImages: a line for each tag that means another image in the cluster.
-	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// For PruneImages: bytes of the removed layers, as they were transferred. Layers that other images keep do not count.
+	Reclaimed     int64 `protobuf:"varint,10,opt,name=reclaimed,proto3" json:"reclaimed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1071,6 +1073,13 @@ func (x *ImageList) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *ImageList) GetReclaimed() int64 {
+	if x != nil {
+		return x.Reclaimed
+	}
+	return 0
 }
 
 // RemoveImageRequest names the image to remove.
@@ -1673,10 +1682,12 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12*\n" +
 	"\x06images\x18\x02 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\"-\n" +
 	"\x11ListImagesRequest\x12\x18\n" +
-	"\ahistory\x18\x14 \x01(\bR\ahistory\"S\n" +
+	"\ahistory\x18\x14 \x01(\bR\ahistory\"q\n" +
 	"\tImageList\x12*\n" +
 	"\x06images\x18\x01 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"<\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
+	"\treclaimed\x18\n" +
+	" \x01(\x03R\treclaimed\"<\n" +
 	"\x12RemoveImageRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x15\n" +
