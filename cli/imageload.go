@@ -24,7 +24,9 @@ func (a *app) imageLoadCmd() *cobra.Command {
 xz or bzip2. Only the layers that a node lacks are sent.
 
 Without --node, each platform of the archive goes to one node that runs it: this node, or else a
-manager, or else a worker. Other nodes fetch an image when a service needs it there.`,
+manager, or else a worker. Other nodes fetch an image when a service needs it there.
+
+Unless you run it on a worker, the managers record each tag: see "swarmnet image tags".`,
 		Example:           "  swarmnet image load -i shop.tar.gz",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -38,8 +38,8 @@ func (a *app) imagePullCmd() *cobra.Command {
 	return cmd
 }
 
-// pull makes sure that the node has an image, and shows the progress of a download. Without a terminal, it writes a line
-// for each quarter.
+// pull makes sure that the node has an image, and shows the progress of a download. Without a terminal, it writes a
+// line for each quarter.
 func (a *app) pull(ctx context.Context, w io.Writer, image string, policy swarmnet.PullPolicy) (*pb.Image, error) {
 	images, err := a.images(ctx)
 	if err != nil {

@@ -30,21 +30,13 @@ func (a *app) tag(ctx context.Context, image, name string) error {
 	case err != nil:
 		return err
 	case a.node != "" && tagged.GetDigest() != "":
-		return a.recordTag(ctx, &pb.RecordTagRequest{
+		_, err = a.ops().RecordTag(ctx, &pb.RecordTagRequest{
 			Name: name, Digest: tagged.GetDigest(), Platforms: tagged.GetPlatforms(), Nodes: []string{a.node},
 		})
 	case tagged.GetWarning() != "":
 		a.warn([]string{tagged.GetWarning()})
 	}
-	return nil
-}
-
-// recordTag is ops.Client.RecordTag without --node, so that no worker speaks for the registry.
-func (a *app) recordTag(ctx context.Context, req *pb.RecordTagRequest) error {
-	node := a.node
-	defer func() { a.node = node }()
-	a.node = ""
-	return a.ops().RecordTag(ctx, req)
+	return err
 }
 
 // shareTag lets the node of --node fetch the image that a tag means.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"strings"
 
 	"google.golang.org/grpc"
 
@@ -21,7 +22,23 @@ type (
 func (a *app) ops() ops.Client {
 	c := ops.Client{Dial: func(ctx context.Context) (grpc.ClientConnInterface, error) { return a.dial(ctx) }}
 	if !a.hasNode() {
-		c.Remote = usagef("--host %s: each node has its own sandboxes, images and volumes: add --node", a.host)
+		c.Remote = a.noNode()
+	}
+	if a.node != "" {
+		c.Unrelayed = a.unrelayed
 	}
 	return c
+}
+
+func (a *app) noNode() error {
+	return usagef("--host %s: each node has its own sandboxes, images and volumes: add --node", a.host)
+}
+
+// unrelayed implements ops.Client.Unrelayed.
+func (a *app) unrelayed(ctx context.Context) (context.Context, ops.Client) {
+	c := a.ops()
+	if !strings.HasPrefix(a.host, "unix://") {
+		c.Remote = a.noNode()
+	}
+	return context.WithValue(ctx, unrelayedKey{}, true), c
 }

@@ -49,7 +49,10 @@ func (a *app) checkNodeFlag(cmd *cobra.Command) error {
 // hasNode reports whether there is a node for requests that are about one.
 func (a *app) hasNode() bool { return a.node != "" || strings.HasPrefix(a.host, "unix://") }
 
-type nodeKey struct{}
+type (
+	nodeKey      struct{}
+	unrelayedKey struct{} // its requests ignore --node
+)
 
 // onNode returns a context whose requests go to a node, as with --node. For "", it changes nothing.
 func onNode(ctx context.Context, node string) context.Context {
@@ -59,7 +62,7 @@ func onNode(ctx context.Context, node string) context.Context {
 // relayed returns the connection for a request to another node, or nil.
 func (a *app) relayed(ctx context.Context, cc *grpc.ClientConn, method string) (*relay.Node, error) {
 	node, _ := ctx.Value(nodeKey{}).(string)
-	if node = cmp.Or(node, a.node); node == "" || !ofDaemon(method) {
+	if node = cmp.Or(node, a.node); node == "" || !ofDaemon(method) || ctx.Value(unrelayedKey{}) != nil {
 		return nil, nil
 	}
 	return a.nodes.Dial(ctx, cc, node)

@@ -41,7 +41,8 @@ func (d *daemon) followTag(ctx context.Context, ref swarmnet.ImageRef, pull swar
 	switch {
 	case fits && record.withheld && local.Digest != load.Digest:
 		note := fmt.Sprintf("the cluster's %s was %s, and this worker may not fetch it before an admin has used it "+
-			"here: run `swarmnet --node %s run --image %[1]s …` through a manager", ref, imagetags.Source(load), d.cfg.Hostname)
+			"here: run `swarmnet --node %s run --image %[1]s …` through a manager",
+			ref, imagetags.Source(load), d.cfg.Hostname)
 		if stale || local.Digest == "" && record.RegistryDigest == "" {
 			return followed{}, errors.New(note)
 		}
@@ -121,8 +122,9 @@ func (d *daemon) compareWithRegistry(ctx context.Context, ref swarmnet.ImageRef,
 	return imagetags.See(tag, answer)
 }
 
+// loadForThisNode returns the newest load that this node can run.
 func loadForThisNode(tag swarmnet.ImageTag) (swarmnet.ImageLoad, bool) {
-	runsHere := func(platform string) bool { return platform == "linux/"+runtime.GOARCH }
+	runsHere := func(platform string) bool { return swarmnet.RunsOn(platform, runtime.GOARCH) }
 	for _, l := range tag.Loads {
 		if len(l.Platforms) == 0 || slices.ContainsFunc(l.Platforms, runsHere) {
 			return l, true

@@ -27,7 +27,8 @@ func (d *daemon) readTag(ctx context.Context, ref swarmnet.ImageRef) tagRecord {
 	if m == nil || ref.Digest != "" {
 		return tagRecord{}
 	}
-	r, err := callTags(ctx, m, pb.ImageTagsServer.GetTag, pb.ImageTagsClient.GetTag, &pb.GetTagRequest{Name: ref.String()})
+	req := &pb.GetTagRequest{Name: ref.String()}
+	r, err := callTags(ctx, m, pb.ImageTagsServer.GetTag, pb.ImageTagsClient.GetTag, req)
 	if err != nil {
 		return tagRecord{unconfirmed: status.Code(err) != codes.Unimplemented}
 	}
@@ -69,10 +70,7 @@ func (d *daemon) announceLoad(ctx context.Context, image swarmnet.ImageRef) (war
 	}
 	mgr, notManager := d.manager()
 	if notManager != nil {
-		if r := d.readTag(ctx, tag); len(r.Loads) > 0 && !imagetags.Means(r.ImageTag, image.Digest) {
-			warning = imagetags.Unused(tag, d.cfg.Hostname, image.Digest)
-		}
-		return warning, nil
+		return d.unusedWarning(ctx, image), nil
 	}
 	_, err = mgr.ImageTagsServer().RecordTag(ctx, &pb.RecordTagRequest{
 		Name: tag.String(), Digest: image.Digest, Nodes: []string{"self"},
@@ -82,6 +80,20 @@ func (d *daemon) announceLoad(ctx context.Context, image swarmnet.ImageRef) (war
 		return "", imagetags.NotRecorded(tag, err)
 	}
 	return "", nil
+}
+
+// unusedWarning names an image of this node if the managers have recorded another under its tag.
+func (d *daemon) unusedWarning(ctx context.Context, image swarmnet.ImageRef) string {
+	if image.Tag == "" {
+		return ""
+	}
+	tag := image
+	tag.Digest = ""
+	record := d.readTag(ctx, tag)
+	if len(record.Loads) == 0 || imagetags.Means(record.ImageTag, image.Digest) {
+		return ""
+	}
+	return imagetags.Unused(tag, d.cfg.Hostname, image.Digest)
 }
 
 // announceLoads is announceLoad for the images of an archive.

@@ -10,6 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -37,5 +38,12 @@ func (s imagesServer) UploadImages(stream pb.Images_UploadImagesServer) error {
 	if err != nil {
 		return imageError(err)
 	}
-	return stream.Send(&pb.UploadImagesResponse{Images: imagesToProto(loaded...)})
+	wake.Up(s.d.imageCame)
+	out := &pb.UploadImagesResponse{Images: imagesToProto(loaded...)}
+	for _, im := range loaded {
+		if warning := s.d.unusedWarning(stream.Context(), im.Ref); warning != "" {
+			out.Warnings = append(out.Warnings, warning)
+		}
+	}
+	return stream.Send(out)
 }

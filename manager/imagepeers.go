@@ -46,6 +46,9 @@ func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout tim
 				out.Silent = append(out.Silent, n.Name())
 			}
 			for _, c := range a.GetImages().GetCopies() {
+				if checkDigest(c.GetDigest()) != nil { // it would get into records and advice
+					continue
+				}
 				c.Node, c.NodeName, c.Manager = string(n.ID), n.Name(), n.Spec.Role == swarmnet.RoleManager
 				out.Copies = append(out.Copies, c)
 			}

@@ -74,12 +74,13 @@ func (s tagServer) RecordTag(ctx context.Context, req *pb.RecordTagRequest) (*pb
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.change(ctx, req.GetName(), func(ref swarmnet.ImageRef, t swarmnet.ImageTag) (swarmnet.ImageTag, error) {
+	record := func(ref swarmnet.ImageRef, t swarmnet.ImageTag) (swarmnet.ImageTag, error) {
 		if req.GetRegistry() == nil && len(t.Loads) == 0 {
 			t.RegistryDigest = cmp.Or(s.lastPulled(ctx, ref), t.RegistryDigest)
 		}
 		return imagetags.Load(t, load, req.GetRegistry()), nil
-	})
+	}
+	out, err := s.change(ctx, req.GetName(), record)
 	if status.Code(err) == codes.Unavailable && s.canWait(req.GetName(), load) {
 		return &pb.ChangeTagResponse{}, nil
 	}
@@ -104,6 +105,13 @@ func (s tagServer) loadOf(ctx context.Context, req *pb.RecordTagRequest) (swarmn
 	for _, platform := range load.Platforms {
 		if err := swarmnet.ValidatePlatform(platform); err != nil {
 			return load, wire.Malformed(err)
+		}
+	}
+	for tag := range s.m.View().ImageTags() { // a node that tags an image knows only its own platform
+		for _, other := range tag.Loads {
+			if other.Digest == load.Digest && len(other.Platforms) > len(load.Platforms) {
+				load.Platforms = other.Platforms
+			}
 		}
 	}
 	for _, name := range req.GetNodes() {
@@ -137,7 +145,7 @@ func (s tagServer) lastPulled(ctx context.Context, tag swarmnet.ImageRef) string
 	copies := s.m.relay.copiesOf(ctx, images, copiesTimeout).GetCopies()
 	for _, image := range images {
 		for _, c := range copies {
-			if c.GetImage() == image && c.GetLoaded() == nil && checkDigest(c.GetDigest()) == nil {
+			if c.GetImage() == image && c.GetLoaded() == nil {
 				return c.GetDigest()
 			}
 		}

@@ -96,7 +96,9 @@ func (f Facts) byRecord(r Registry) (*pb.ResolveImageResponse, error) {
 	if slices.Contains(f.Missing, load.Digest) && load.Digest != r.Digest && load.Digest != f.Running {
 		return nil, Missing(f.Ref, load)
 	}
-	choice := &pb.ResolveImageResponse{Digest: load.Digest, Platforms: load.Platforms, Source: Source(load)}
+	choice := &pb.ResolveImageResponse{Digest: load.Digest, Source: Source(load)}
+	// A worker of another architecture may have loaded its layers of the same index.
+	choice.Platforms = union(load.Platforms, firstWith(f.Found.GetCopies(), load.Digest).GetPlatforms())
 	switch {
 	case r.Err != nil && r.Answer() == nil && f.Tag.RegistryDigest != "":
 		warn(choice, "the registry may have a newer version: %s", status.Convert(r.Err).Message())

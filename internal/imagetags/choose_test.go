@@ -32,7 +32,8 @@ func recordOf(steps string) (t swarmnet.ImageTag) {
 	for step := range strings.FieldsSeq(steps) {
 		switch words := strings.Split(step, ":"); words[0] {
 		case "load", "arm":
-			load := swarmnet.ImageLoad{Digest: words[1], Platforms: words[:1], Nodes: []swarmnet.NodeID{"n"}}
+			load := swarmnet.ImageLoad{Digest: words[1], Nodes: []swarmnet.NodeID{"n"}}
+			load.Platforms = map[string][]string{"load": {"linux/amd64"}, "arm": {"linux/arm64"}}[words[0]]
 			t = Load(t, load, registry(words[2]).Answer())
 		case "see":
 			t = See(t, registry(words[1]).Answer())
@@ -49,7 +50,8 @@ func recordOf(steps string) (t swarmnet.ImageTag) {
 func copiesOf(words string) (copies []*pb.ImageCopy) {
 	for word := range strings.FieldsSeq(words) {
 		digest, where, _ := strings.Cut(word, "@")
-		c := &pb.ImageCopy{Digest: digest, NodeName: where, Manager: where == "manager", Platforms: []string{"load"}}
+		c := &pb.ImageCopy{Digest: digest, NodeName: where, Manager: where == "manager"}
+		c.Platforms = []string{"linux/amd64"}
 		if where != "pulled" {
 			c.LoadedHere = true
 			c.Loaded = timestamppb.Now()
@@ -61,22 +63,31 @@ func copiesOf(words string) (copies []*pb.ImageCopy) {
 
 func TestChoose(t *testing.T) {
 	const adopt, noLoads = "swarmnet --node worker tag", "no loads"
-	for name, c := range map[string]struct{ image, record, copies, silent, missing, running, registry, want, says string }{
-		"a load hides the registry's":    {record: "load:1:r", registry: "r", want: "1", says: "image forget"},
-		"a push ends a load":             {record: "load:1:r", registry: "s", want: "s", says: "has moved"},
-		"so does the first push":         {record: "load:1:404", registry: "r", want: "r", says: "has moved"},
-		"a push of the load does not":    {record: "load:1:r see:1", registry: "1", want: "1"},
-		"nor does a deleted tag":         {record: "load:1:r", registry: "404", want: "1"},
-		"an outage leaves a load":        {record: "load:1:r", registry: "down", want: "1", says: "may have a newer"},
-		"an ended load stays away":       {record: "load:1:r see:s see:r", copies: "1@manager", want: noLoads},
-		"a load in an outage lasts":      {record: "load:1:r load:2:down", registry: "r", want: "2", says: "hides"},
-		"until a push":                   {record: "load:1:r load:2:down", registry: "s", want: "s", says: "may be older"},
-		"a first answer is no push":      {record: "load:1:401", registry: "r", want: "1", says: "hides"},
-		"a second one is":                {record: "load:1:401 see:r", registry: "s", want: "s", says: "has moved"},
-		"clocks do not count":            {record: "load:1:404 load:2:404", copies: "1@manager 2@manager", want: "2"},
-		"a worker has no say":            {record: "load:1:404", copies: "2@worker 1@manager", want: "1", says: adopt},
-		"a lost load is not replaced":    {record: "load:1:r", missing: "1", registry: "r", says: "load it again"},
-		"a service keeps its platform":   {record: "load:1:404 arm:2:404", copies: "1@manager", running: "1", want: "1", says: "separately"},
+	for name, c := range map[string]struct {
+		image, record, copies, silent, missing, running, registry string
+		want, says                                                string
+	}{
+		"a load hides the registry's": {record: "load:1:r", registry: "r", want: "1", says: "image forget"},
+		"a push ends a load":          {record: "load:1:r", registry: "s", want: "s", says: "has moved"},
+		"so does the first push":      {record: "load:1:404", registry: "r", want: "r", says: "has moved"},
+		"a push of the load does not": {record: "load:1:r see:1", registry: "1", want: "1"},
+		"nor does a deleted tag":      {record: "load:1:r", registry: "404", want: "1"},
+		"an outage leaves a load":     {record: "load:1:r", registry: "down", want: "1", says: "may have a newer"},
+		"an ended load stays away":    {record: "load:1:r see:s see:r", copies: "1@manager", want: noLoads},
+		"a load in an outage lasts":   {record: "load:1:r load:2:down", registry: "r", want: "2", says: "hides"},
+		"until a push": {
+			record: "load:1:r load:2:down", registry: "s", want: "s", says: "may be older",
+		},
+		"a first answer is no push": {record: "load:1:401", registry: "r", want: "1", says: "hides"},
+		"a second one is":           {record: "load:1:401 see:r", registry: "s", want: "s", says: "has moved"},
+		"clocks do not count":       {record: "load:1:404 load:2:404", copies: "1@manager 2@manager", want: "2"},
+		"a worker has no say": {
+			record: "load:1:404", copies: "2@worker 1@manager", want: "1", says: adopt,
+		},
+		"a lost load is not replaced": {record: "load:1:r", missing: "1", registry: "r", says: "load it again"},
+		"a service keeps its platform": {
+			record: "load:1:404 arm:2:404", copies: "1@manager", running: "1", want: "1", says: "separately",
+		},
 		"a forgotten load is over":       {record: "load:1:r forget", copies: "1@manager", want: noLoads},
 		"rmi brings no older load back":  {record: "load:1:404 load:2:404 rmi", copies: "1@manager", want: noLoads},
 		"copies of a removed one serve":  {record: "load:1:404 rmi", copies: "1@worker", registry: "404", want: "1"},
@@ -89,7 +100,9 @@ func TestChoose(t *testing.T) {
 		"it beats a worker's":            {copies: "2@worker 1@manager", running: "1", want: "1", says: adopt},
 		"an upgrade takes nothing back":  {copies: "2@worker 1@manager", running: "2", want: "2", says: "not used"},
 		"nor does an outage":             {copies: "1@worker", running: "r", registry: "down", says: adopt},
-		"nor a silent node":              {copies: "1@manager", silent: "n2", running: "2", says: "no answer from n2"},
+		"nor a silent node": {
+			copies: "1@manager", silent: "n2", running: "2", says: "no answer from n2",
+		},
 	} {
 		ref, _ := swarmnet.ParseImage(cmp.Or(c.image, "registry.example/app"))
 		facts := Facts{

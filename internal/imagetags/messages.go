@@ -36,8 +36,9 @@ func Source(l swarmnet.ImageLoad) string {
 
 // Unused names an image that was loaded on a node and is not what its tag means, and the way to adopt it.
 func Unused(ref swarmnet.ImageRef, node, digest string) string {
-	return fmt.Sprintf("the %s that was loaded on %s is not used: to adopt it, run `swarmnet --node %[2]s tag %.12[3]s %[1]s` "+
-		"through a manager", ref, node, strings.TrimPrefix(digest, "sha256:"))
+	return fmt.Sprintf("the %s that was loaded on %s is not used: to adopt it, "+
+		"run `swarmnet --node %[2]s tag %.12[3]s %[1]s` through a manager",
+		ref, node, strings.TrimPrefix(digest, "sha256:"))
 }
 
 // NotRecorded returns the error of a load whose record could not be written.
@@ -54,7 +55,8 @@ func Missing(ref swarmnet.ImageRef, load swarmnet.ImageLoad) error {
 
 // Ended says that a push has ended the loads of a record.
 func Ended(t swarmnet.ImageTag) string {
-	text := fmt.Sprintf("%s has moved in the registry, so the image that was %s no longer counts", t.Name, Source(t.Loads[0]))
+	text := fmt.Sprintf("%s has moved in the registry, so the image that was %s no longer counts",
+		t.Name, Source(t.Loads[0]))
 	if t.RegistryAssumed {
 		text += " (the registry did not answer then, so the push may be older)"
 	}

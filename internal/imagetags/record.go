@@ -8,6 +8,7 @@ package imagetags
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ordered"
@@ -117,9 +118,15 @@ func Superseded(t swarmnet.ImageTag, digest string) bool {
 	return age >= 0 && hasSuccessor
 }
 
-// overlap reports whether two lists of platforms share one. An empty list stands for all.
+// overlap reports whether one node can run a platform of each list. An empty list stands for all.
 func overlap(a, b []string) bool {
-	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(p string) bool { return slices.Contains(b, p) })
+	for _, platform := range a {
+		_, arch, _ := strings.Cut(platform, "/")
+		if slices.ContainsFunc(b, func(p string) bool { return swarmnet.RunsOn(p, swarmnet.WidestArch(arch)) }) {
+			return true
+		}
+	}
+	return len(a) == 0 || len(b) == 0
 }
 
 func union[T cmp.Ordered](a, b []T) []T {

@@ -45,7 +45,9 @@ func (f Facts) ToRecord() *pb.ImageCopy {
 func (f Facts) withoutRecord(r Registry) (*pb.ResolveImageResponse, error) {
 	all := f.candidates()
 	running := firstWith(all, f.Running)
-	all = slices.DeleteFunc(all, func(c *pb.ImageCopy) bool { return !overlap(c.GetPlatforms(), running.GetPlatforms()) })
+	all = slices.DeleteFunc(all, func(c *pb.ImageCopy) bool {
+		return c != running && !overlap(c.GetPlatforms(), running.GetPlatforms())
+	})
 	mayGoBack := f.Running != "" && running == nil
 	chosen := all[0]
 	switch i := slices.IndexFunc(all, f.ofManager); {
@@ -59,7 +61,8 @@ func (f Facts) withoutRecord(r Registry) (*pb.ResolveImageResponse, error) {
 			status.Convert(r.Err).Message()+"; "+Unused(f.Ref, chosen.GetNodeName(), chosen.GetDigest()))
 	}
 	choice := &pb.ResolveImageResponse{
-		Digest: chosen.GetDigest(), Platforms: chosen.GetPlatforms(), Source: "a loaded image on " + chosen.GetNodeName(),
+		Digest: chosen.GetDigest(), Platforms: chosen.GetPlatforms(),
+		Source: "a loaded image on " + chosen.GetNodeName(),
 	}
 	if silent := f.Found.GetSilent(); len(silent) > 0 {
 		warn(choice, "no answer from %.200s, which may have a newer version of %s", strings.Join(silent, ", "), f.Ref)

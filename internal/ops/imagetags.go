@@ -65,7 +65,8 @@ func (c Client) resolvePulled(ctx context.Context, ref swarmnet.ImageRef, pull s
 	return r, err
 }
 
-func (c Client) tagFacts(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy) (imagetags.Facts, error) {
+func (c Client) tagFacts(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy,
+) (imagetags.Facts, error) {
 	facts := imagetags.Facts{Ref: ref, Pull: pull}
 	conn, err := c.Dial(ctx)
 	if err != nil || pull == swarmnet.PullAlways || ref.Digest != "" {
@@ -113,21 +114,27 @@ func (c Client) reportTag(ctx context.Context, facts imagetags.Facts, answer *pb
 }
 
 // RecordTag makes an image that some nodes have just got the meaning of its tag. It adds the registry's answer to req.
-// Dial must lead to a manager.
-func (c Client) RecordTag(ctx context.Context, req *pb.RecordTagRequest) error {
+// It reports false if Dial leads to no manager that keeps records.
+func (c Client) RecordTag(ctx context.Context, req *pb.RecordTagRequest) (bool, error) {
 	ref, err := swarmnet.ParseImage(req.GetName())
-	if err != nil || ref.Digest != "" {
-		return err
+	if err != nil {
+		return false, err
 	}
 	tags, err := c.ImageTags(ctx)
 	if err != nil {
-		return err
+		return false, err
+	}
+	if _, err := tags.GetTag(ctx, &pb.GetTagRequest{Name: req.GetName()}); keepsNoRecords(err) {
+		return false, nil
+	}
+	if c.Unrelayed != nil { // no worker speaks for the registry
+		ctx, c = c.Unrelayed(ctx)
 	}
 	req.Registry = c.askRegistry(ctx, ref).Answer()
-	if _, err := tags.RecordTag(ctx, req); err != nil && status.Code(err) != codes.Unimplemented {
-		return imagetags.NotRecorded(ref, err)
+	if _, err := tags.RecordTag(ctx, req); err != nil {
+		return false, imagetags.NotRecorded(ref, err)
 	}
-	return nil
+	return true, nil
 }
 
 // ShareTag lets a node fetch the image that the managers have recorded under a name. If that fails, the node says what

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -39,7 +40,8 @@ type LoadedImage struct {
 }
 
 // LoadImages loads an archive into one node for each of its platforms. The client's own node comes first. Nothing is
-// sent unless each image fits a node, and a node gets only the layers that it lacks.
+// sent unless each image fits a node, and a node gets only the layers that it lacks. Then the managers record
+// the tags.
 func (c Client) LoadImages(ctx context.Context, r io.Reader, o LoadOptions) ([]LoadedImage, error) {
 	if o.Note == nil {
 		o.Note = func(string) {}
@@ -81,7 +83,34 @@ func (c Client) LoadImages(ctx context.Context, r io.Reader, o LoadOptions) ([]L
 			return nil, err
 		}
 	}
+	if err := plan.record(ctx, loaded); err != nil {
+		return nil, err
+	}
 	return loaded, nil
+}
+
+// record makes the images the meaning of their tags, if the client has a manager.
+func (p *loadPlan) record(ctx context.Context, loaded []LoadedImage) error {
+	recorded := true
+	for _, im := range loaded {
+		if im.Ref.Tag == "" || len(im.Nodes) == 0 {
+			continue
+		}
+		var err error
+		recorded, err = p.client.RecordTag(ctx, &pb.RecordTagRequest{
+			Name: im.Ref.Short(), Digest: im.Ref.Digest, Platforms: im.Platforms,
+			Nodes: ordered.Map(im.Nodes, func(id swarmnet.NodeID) string { return string(id) }),
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if !recorded && p.own != nil {
+		for _, line := range p.own.warnings {
+			p.options.Note(line)
+		}
+	}
+	return nil
 }
 
 // confirm compares a node's answer with the archive, and adds the node to loaded.

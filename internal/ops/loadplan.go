@@ -31,6 +31,8 @@ type loadTarget struct {
 	relayed bool
 	api     pb.ImagesClient
 	shares  []loadShare
+
+	warnings []string // see pb.UploadImagesResponse
 }
 
 // loadShare is the part of an image for one node.

@@ -58,6 +58,7 @@ func (t *loadTarget) upload(ctx context.Context, a *imagearchive.Archive, tell f
 	if err == nil {
 		_, _ = stream.Recv() // otherwise the node could log the call as cancelled
 	}
+	t.warnings = answer.GetWarnings()
 	return answer.GetImages(), err
 }
 

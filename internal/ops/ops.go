@@ -17,6 +17,8 @@ type Client struct {
 	Dial func(context.Context) (grpc.ClientConnInterface, error)
 	// Remote is nil if Dial leads to a node's own daemon. Otherwise it is the error of operations that need one.
 	Remote error
+	// Unrelayed undoes --node, if that sends the requests for a daemon to another node. It may be nil.
+	Unrelayed func(context.Context) (context.Context, Client)
 	// Logins returns the login for a registry that a service is to get, as for --with-registry-auth. It may be nil.
 	Logins func(ctx context.Context, registry string) (swarmnet.Login, error)
 	// Companions and MoreMayFollow are those of pb.CreateServiceRequest.

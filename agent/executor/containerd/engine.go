@@ -67,8 +67,8 @@ type Engine struct {
 	Config
 	// Peers returns the copies of an image on other nodes, the last loaded first. It may be nil.
 	Peers func(context.Context, swarmnet.ImageRef) []Copy
-	// Follow lets a tag on this node lead to the image that it means in the cluster, before a task starts. If it reports
-	// false, the node decides. It may be nil.
+	// Follow lets a tag on this node lead to the image that it means in the cluster, before a task starts. If it
+	// reports false, the node decides. It may be nil.
 	Follow func(context.Context, swarmnet.ImageRef, swarmnet.PullPolicy, Progress) (bool, error)
 
 	hurried atomic.Bool

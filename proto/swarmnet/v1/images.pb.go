@@ -923,7 +923,9 @@ type UploadImagesResponse struct {
 	// In the first message: the digests of the layers that the archive must have.
 	Missing []string `protobuf:"bytes,1,rep,name=missing,proto3" json:"missing,omitempty"`
 	// In the second message: the images, in the order of the archive.
-	Images        []*Image `protobuf:"bytes,2,rep,name=images,proto3" json:"images,omitempty"`
+	Images []*Image `protobuf:"bytes,2,rep,name=images,proto3" json:"images,omitempty"`
+	// In the second message: a line for each tag that means another image until ImageTags.RecordTag is called.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -968,6 +970,13 @@ func (x *UploadImagesResponse) GetMissing() []string {
 func (x *UploadImagesResponse) GetImages() []*Image {
 	if x != nil {
 		return x.Images
+	}
+	return nil
+}
+
+func (x *UploadImagesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1677,10 +1686,11 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\farchitecture\x18\x01 \x01(\tR\farchitecture\"A\n" +
 	"\x13UploadImagesRequest\x12\x16\n" +
 	"\x06layers\x18\x01 \x03(\tR\x06layers\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\\\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"x\n" +
 	"\x14UploadImagesResponse\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12*\n" +
-	"\x06images\x18\x02 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\"-\n" +
+	"\x06images\x18\x02 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"-\n" +
 	"\x11ListImagesRequest\x12\x18\n" +
 	"\ahistory\x18\x14 \x01(\bR\ahistory\"q\n" +
 	"\tImageList\x12*\n" +
