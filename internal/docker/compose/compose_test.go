@@ -130,7 +130,7 @@ func meaning(s compose.Stack) (text string) {
 		text += string(b) + "\n"
 	}
 	for _, v := range s.Services {
-		add(wire.ServiceSpecToProto(v.Spec), v.Needs)
+		add(wire.ServiceSpecToProto(v.Spec), v.Needs, v.Build)
 	}
 	for _, n := range s.Networks {
 		add(n.Spec, n.External, n.SaysIPv6)
@@ -267,6 +267,7 @@ func FuzzStack(f *testing.F) {
 		b, _ := os.ReadFile(file)
 		f.Add(string(b), "services: {web: {ports: !reset [], command: a 'b c'}}", "A='a'\nTAG=\"${A:-b}\" # c\n")
 	}
+	f.Add("services: {a: {build: {context: a, args: [A], ssh: [k=f], secrets: [s]}}}\nsecrets: {s: {file: f}}", "", "")
 	dir := f.TempDir()
 	f.Fuzz(func(t *testing.T, first, second, variables string) {
 		if strings.Contains(first+second, "_file") || strings.Contains(first+second, "extends") {
@@ -274,6 +275,7 @@ func FuzzStack(f *testing.F) {
 		}
 		c := composetest.New(dir, first)
 		c.Options.Compose = len(first)%2 == 0
+		c.Options.Build = len(second)%2 == 0
 		c.Files = append(c.Files, compose.Source{Name: "second.yml", Data: []byte(second)})
 		c.Options.EnvFiles = []string{filepath.Join(dir, ".env")}
 		if err := os.WriteFile(c.Options.EnvFiles[0], []byte(variables), 0o600); err != nil {

@@ -9,8 +9,13 @@ type Row struct {
 	Leaf            bool
 }
 
-// Rows returns all keys.
-func Rows() (rows []Row) {
+// Rows returns all keys but those of BuildRows.
+func Rows() []Row { return rowsOf(topKey()) }
+
+// BuildRows returns the keys below build.
+func BuildRows() []Row { return rowsOf(buildKeys()[0]) }
+
+func rowsOf(top key) (rows []Row) {
 	var walk func(path string, k key)
 	walk = func(path string, k key) {
 		for _, sub := range k.keys {
@@ -19,9 +24,11 @@ func Rows() (rows []Row) {
 			if sub.shape == named {
 				sub.name += ".*"
 			}
-			walk(path+sub.name+".", sub)
+			if !sub.inBuild {
+				walk(path+sub.name+".", sub)
+			}
 		}
 	}
-	walk("", topKey())
+	walk("", top)
 	return rows
 }

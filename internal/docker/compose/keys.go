@@ -45,6 +45,8 @@ type key struct {
 	replaced  bool               // a later list replaces an earlier one
 	unique    func(*node) string // identifies the objects of a list
 	inCompose bool               // the key works with Options.Compose, whatever use says
+
+	inBuild bool // the key works with Options.Build, whatever use says
 }
 
 func (k key) find(name string) (key, bool) {
@@ -130,7 +132,7 @@ func serviceKeys() []key {
 		noted("restart", "if there is no deploy.restart_policy"),
 		noted("cpus mem_limit mem_reservation pids_limit scale", "if deploy does not set the same"),
 		noted("isolation", "only default"),
-		networkKeys(), volumeKeys(), deployKeys(),
+		networkKeys(), volumeKeys(), deployKeys(), buildKeys(),
 		nest("x-swarmnet", shaped(texts, "allow-from allow-to"), shaped(pairs, "secret-env"),
 			plain("on-node-loss fence-after keep-addresses health-tcp health-http")),
 		missingServiceKeys(),
@@ -184,7 +186,6 @@ const noDevices = "the scheduler counts no devices: use the service's key device
 // missingServiceKeys returns the keys that do not work. Those that Docker passes over are passed over here, too.
 func missingServiceKeys() []key {
 	return rows(
-		pass("build", "build and push the image first"),
 		pass("develop attach", "it is for Compose on one machine"),
 		pass("expose", "members of a network reach all ports of each other"),
 		pass("external_links", "services find each other by name on their networks"),

@@ -53,6 +53,16 @@ func keySection(title string, rows []compose.Row) string {
 	return table
 }
 
+func buildSection() string {
+	rows := slices.DeleteFunc(compose.BuildRows(), func(r compose.Row) bool { return !r.Leaf })
+	for i, r := range rows {
+		if r.Use != "works" {
+			rows[i].Note = r.Use + ": " + r.Note
+		}
+	}
+	return keySection("Build keys, with `--build`", rows)
+}
+
 func TestPageOfKeys(t *testing.T) {
 	const file = "../../../docs/stack-keys.md"
 	rows, byUse := compose.Rows(), map[string][]compose.Row{}
@@ -63,7 +73,7 @@ func TestPageOfKeys(t *testing.T) {
 		}
 	}
 	page := keysPage + keySection("Refused", byUse["refused"]) + keySection("Ignored", byUse["ignored"]) +
-		keySection("Supported", byUse["works"])
+		keySection("Supported", byUse["works"]) + buildSection()
 	if len(byUse["refused"]) == 0 || len(byUse["ignored"]) == 0 || len(byUse) != 3 {
 		t.Fatal("the sections of the page do not match the uses of keys")
 	}

@@ -47,6 +47,8 @@ type Options struct {
 	Verbatim bool
 	// Compose selects the meaning of `docker compose` where that of `docker stack` differs.
 	Compose bool
+	// Build reads the key build, which is otherwise ignored.
+	Build bool
 }
 
 // Document is the merged content of stack files, with all values in their long forms.

@@ -145,7 +145,7 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 		case !known && strings.HasPrefix(e.name, "x-"):
 		case !known:
 			r.refuse(at, "there is no such key%s", k.suggest(e.name))
-		case sub.use == works || sub.inCompose && r.Compose:
+		case sub.use == works, sub.inCompose && r.Compose, sub.inBuild && r.Build:
 			if v := r.read(sub, e.value, at); v != nil {
 				n.keys[e.name] = v
 			}
@@ -171,7 +171,7 @@ func (k key) suggest(name string) string {
 	}
 	best, distance := "", min(3, len(name))
 	for _, sub := range k.keys {
-		if _, below := sub.find(name); below && sub.shape == object {
+		if _, below := sub.find(name); below && sub.shape == object && sub.use == works {
 			return ": it belongs under " + sub.name
 		}
 		if len(name) > 64 {

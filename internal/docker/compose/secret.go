@@ -75,6 +75,7 @@ func (b *builder) files(kind swarmnet.SecretKind, service *node) (out []swarm.Se
 
 func (b *builder) contents(kind swarmnet.SecretKind) (out []Secret) {
 	own := map[string]bool{}
+	ofBuilds := b.secretsOfBuilds()
 	for _, key := range b.root.get(section(kind)).names() {
 		n := b.root.get(section(kind), key)
 		s := Secret{Place: n.Place, Kind: kind, file: n.get("file").str(), Labels: b.labels(n.get("labels"))}
@@ -82,7 +83,7 @@ func (b *builder) contents(kind swarmnet.SecretKind) (out []Secret) {
 		sources := slices.DeleteFunc([]*node{n.get("file"), n.get("environment"), n.get("content")},
 			func(n *node) bool { return n == nil })
 		switch s.Name, s.External = b.nameOf(key, n); {
-		case s.External && !b.secrets[n]:
+		case (s.External || ofBuilds[n]) && !b.secrets[n]:
 			continue
 		case s.External:
 		case len(sources) != 1 || sources[0].text == "":

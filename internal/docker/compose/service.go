@@ -17,10 +17,11 @@ import (
 
 func (b *builder) service(key string, n *node) Service {
 	s, deploy, before := Service{Place: n.Place, node: n}, n.get("deploy"), b.faults
+	s.Build = b.build(n)
 	d := swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: b.serviceName(key), Labels: b.labels(deploy.get("labels"))},
 		TaskTemplate: swarm.TaskSpec{
-			ContainerSpec: b.container(n), Resources: b.resources(n), RestartPolicy: b.restartPolicy(n),
+			ContainerSpec: b.container(key, n), Resources: b.resources(n), RestartPolicy: b.restartPolicy(n),
 			Placement: b.placement(n), Networks: b.attachments(key, n),
 		},
 		Mode:           b.mode(n),
@@ -29,7 +30,7 @@ func (b *builder) service(key string, n *node) Service {
 		EndpointSpec:   &swarm.EndpointSpec{},
 	}
 	d.EndpointSpec.Mode = swarm.ResolutionMode(strings.ToLower(deploy.get("endpoint_mode").str()))
-	d.Labels[LabelImage] = n.get("image").str()
+	d.Labels[LabelImage] = b.image(key, n)
 	if log := n.get("logging"); log != nil {
 		d.TaskTemplate.LogDriver = &swarm.Driver{Name: log.get("driver").str(), Options: log.get("options").pairs()}
 	}
@@ -43,9 +44,9 @@ func (b *builder) service(key string, n *node) Service {
 	return s
 }
 
-func (b *builder) container(n *node) *swarm.ContainerSpec {
+func (b *builder) container(key string, n *node) *swarm.ContainerSpec {
 	c := &swarm.ContainerSpec{
-		Image: n.get("image").str(), Command: n.get("entrypoint").strs(), Args: n.get("command").strs(),
+		Image: b.image(key, n), Command: n.get("entrypoint").strs(), Args: n.get("command").strs(),
 		Hostname: n.get("hostname").str(), Dir: n.get("working_dir").str(), User: n.get("user").str(),
 		Labels: b.labels(n.get("labels")), Sysctls: n.get("sysctls").pairs(), Groups: n.get("group_add").strs(),
 		StopSignal: n.get("stop_signal").str(), StopGracePeriod: b.duration(n.get("stop_grace_period")),
@@ -55,7 +56,7 @@ func (b *builder) container(n *node) *swarm.ContainerSpec {
 		Hosts: b.hosts(n.get("extra_hosts")), Mounts: b.mounts(n.get("volumes")), Ulimits: b.ulimits(n.get("ulimits")),
 	}
 	if c.Image == "" {
-		b.refuse(n.Place, "image is missing: a stack builds nothing, so push the image and name it")
+		b.refuse(n.Place, "image is missing: name one, or pass --build for a service with the key build")
 	}
 	if e := n.get("entrypoint"); e != nil && len(e.items) == 0 {
 		b.warn(e.Place, `ignored, as by Docker's stacks: [""] or --compose removes the image's entrypoint`)

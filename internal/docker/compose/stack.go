@@ -42,6 +42,7 @@ type Service struct {
 	Spec  swarmnet.ServiceSpec
 	Needs []Need // they form no cycle
 	Binds []Bind
+	Build *Build // nil without Options.Build
 
 	node *node
 }

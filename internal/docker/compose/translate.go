@@ -85,7 +85,9 @@ func (b *builder) beyondDocker(t *swarmnet.TaskSpec, n *node) {
 	case "never":
 		c.Pull = swarmnet.PullNever
 	default:
-		b.warn(policy.Place, "ignored: always, missing and never are possible")
+		if policy.text != "build" || n.get("build") == nil {
+			b.warn(policy.Place, "ignored: always, missing and never are possible")
+		}
 	}
 	for _, d := range n.get("devices").all() {
 		source := b.need(d, "source")
