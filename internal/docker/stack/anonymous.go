@@ -35,7 +35,8 @@ func (p *Plan) imageVolumes(ctx context.Context) map[string]*pb.VolumeNames {
 	var mu sync.Mutex
 	out := map[string]*pb.VolumeNames{}
 	_ = forAll(slices.Collect(maps.Values(containers)), func(c *swarmnet.Container) error {
-		volumes := p.client.ImageVolumes(ctx, c, p.options.Resolve != ResolveNever)
+		built := p.options.Builds.find(imageOf(c.Image).Short()) != nil
+		volumes := p.client.ImageVolumes(ctx, c, p.options.Resolve != ResolveNever && !built)
 		mu.Lock()
 		defer mu.Unlock()
 		out[c.Image] = volumes

@@ -22,6 +22,7 @@ const (
 	Creation Action = "create"
 	Update   Action = "update"
 	Removal  Action = "remove"
+	Building Action = "build"
 )
 
 const kindService, kindNetwork = "service", "network"

@@ -23,6 +23,8 @@ type Options struct {
 	// Prune removes the objects of the stack that the files no longer have.
 	Prune   bool
 	Resolve Resolve
+	// Builds are the images that the deploy builds. Resolve does not apply to them.
+	Builds Builds
 	// NeedsIPv6 decides for a new network of which the files do not say it. It may be nil.
 	NeedsIPv6 func(swarmnet.NetworkSpec) bool
 }
@@ -122,6 +124,7 @@ func (p *Plan) refuse(at compose.Place, format string, args ...any) {
 
 // Changes returns what a deploy would change.
 func (p *Plan) Changes() (out []Change) {
+	out = p.options.Builds.Changes()
 	for _, n := range p.networks {
 		out = append(out, Change{Action: Creation, Kind: kindNetwork, Name: n.Spec.Name})
 	}
