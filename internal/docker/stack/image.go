@@ -35,6 +35,9 @@ func (p *Plan) pinImages(ctx context.Context) {
 	for _, s := range p.services {
 		c := *s.Spec.Task.Container
 		s.Spec.Task.Container = &c
+		if p.options.Builds.pin(s) {
+			continue
+		}
 		var was swarmnet.TaskSpec
 		if s.old != nil {
 			was = s.old.Spec.Task
