@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/docker/imagebuild"
 	"github.com/swarmnet/swarmnet/internal/docker/stack"
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
@@ -22,8 +23,8 @@ import (
 type deployFlags struct {
 	stackFiles
 	waitFlags
-	prune, dryRun, withAuth bool
-	resolve, format         string
+	prune, dryRun, withAuth  bool
+	resolve, format, builder string
 }
 
 func (a *app) stackDeployCmd() *cobra.Command {
@@ -41,9 +42,13 @@ A service that binds a relative path, such as ./data, runs on the nodes that hav
 it, a folder is created on one node, and a small read-only file is sent as a config. With --compose,
 a service stays with the data of any writable bind, and anonymous volumes outlive their tasks.
 
+With --build, your own docker or podman first builds the services that have the key build, for the
+platforms of their nodes. The images are loaded into the cluster, so no registry is needed.
+
 Like docker stack deploy, but it waits by default, reads .env, and gives a secret or a config whose
 file has changed a new version.`,
 		Example: `  swarmnet stack deploy -c stack.yml shop
+  swarmnet stack deploy -c stack.yml --build shop
   swarmnet stack deploy -c stack.yml -c production.yml --prune --dry-run shop`,
 		Args: exactly("STACK"), ValidArgsFunction: a.complete(1, stackNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,6 +59,10 @@ file has changed a new version.`,
 				return usagef("--resolve-image %q: expected one of %s", f.resolve, strings.Join(resolves, ", "))
 			case f.format != "" && (f.format != "json" || !f.dryRun):
 				return usagef("--format %q: only json is possible, and only with --dry-run", f.format)
+			case f.builder != "" && !f.build:
+				return usagef("--builder needs --build")
+			case f.builder != "" && !slices.Contains(imagebuild.Programs(), f.builder):
+				return usagef("--builder %q: expected docker or podman", f.builder)
 			}
 			return a.deployStack(cmd.Context(), args[0], f)
 		}}
@@ -66,6 +75,10 @@ file has changed a new version.`,
 	flags.BoolVar(&f.withAuth, "with-registry-auth", false, "send your registry credentials to the services' nodes")
 	flags.StringVar(&f.resolve, "resolve-image", resolves[0],
 		"when to ask the registry for an image's digest: "+strings.Join(resolves, ", "))
+	flags.BoolVar(&f.build, "build", false, "build and load the images of the services that have the key build")
+	flags.StringVar(&f.builder, "builder", "",
+		"`program` for --build: docker or podman (default: the first that works)")
+	a.mustCompleteFlag(cmd, "builder", completeValues(imagebuild.Programs()...))
 	a.mustCompleteFlag(cmd, "resolve-image", completeValues(resolves...))
 	return cmd
 }
@@ -92,10 +105,17 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 	if f.withAuth {
 		client.Logins = ops.DockerLogins(board.note)
 	}
-	plan, err := stack.NewPlan(ctx, client, s, stack.Options{
-		Prune: f.prune, Resolve: stack.Resolve(f.resolve),
-		NeedsIPv6: func(n swarmnet.NetworkSpec) bool { return a.ops().NeedsIPv6(ctx, n) },
-	})
+	newPlan := func(builds stack.Builds) (*stack.Plan, error) {
+		return stack.NewPlan(ctx, client, s, stack.Options{
+			Prune: f.prune, Resolve: stack.Resolve(f.resolve), Builds: builds,
+			NeedsIPv6: func(n swarmnet.NetworkSpec) bool { return a.ops().NeedsIPv6(ctx, n) },
+		})
+	}
+	builds, err := a.buildStack(ctx, s, f, newPlan)
+	if err != nil {
+		return err
+	}
+	plan, err := newPlan(builds)
 	if err := a.tellProblems(plan.Warnings, err); err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ import (
 
 // stackFiles are the flags that name the files of a stack.
 type stackFiles struct {
-	files, envFiles []string
-	asCompose       bool
+	files, envFiles  []string
+	asCompose, build bool
 }
 
 func (f *stackFiles) add(a *app, cmd *cobra.Command) {
@@ -59,6 +59,7 @@ is printed as $$, so that the output can be deployed.`,
 			return err
 		}}
 	f.add(a, cmd)
+	cmd.Flags().BoolVar(&f.build, "build", false, "also read the key build, as stack deploy --build does")
 	cmd.Flags().BoolVar(&verbatim, "skip-interpolation", false, "leave variables as they are, and check only the keys")
 	return cmd
 }
@@ -81,6 +82,7 @@ func (a *app) loadStack(f stackFiles, verbatim bool) (*compose.Document, error) 
 		return nil, err
 	}
 	o := compose.Options{Dir: dir, Env: os.LookupEnv, EnvFiles: f.envFiles, Verbatim: verbatim, Compose: f.asCompose}
+	o.Build = f.build
 	dotEnv := filepath.Join(filepath.Dir(f.files[0]), ".env")
 	if info, err := os.Stat(dotEnv); err == nil && !info.IsDir() && len(f.envFiles) == 0 && !verbatim {
 		a.note("variables are read from " + dotEnv)
