@@ -1618,7 +1618,7 @@ var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\";\n" +
+	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x1bswarmnet/v1/diskusage.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\";\n" +
 	"\tImageKeys\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\tR\x04keys\x12\x1a\n" +
 	"\brecorded\x18\x02 \x03(\tR\brecorded\"\xa4\x02\n" +
@@ -1727,7 +1727,8 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\xc2\t\n" +
+	"\x14RemoveVolumeResponse2\x97\n" +
+	"\n" +
 	"\x06Images\x12W\n" +
 	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
 	"\n" +
@@ -1740,7 +1741,8 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
 	"ListImages\x12\x1e.swarmnet.v1.ListImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12W\n" +
 	"\vRemoveImage\x12\x1f.swarmnet.v1.RemoveImageRequest\x1a .swarmnet.v1.RemoveImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12M\n" +
-	"\vPruneImages\x12\x1f.swarmnet.v1.PruneImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
+	"\vPruneImages\x12\x1f.swarmnet.v1.PruneImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12S\n" +
+	"\fGetDiskUsage\x12 .swarmnet.v1.GetDiskUsageRequest\x1a\x16.swarmnet.v1.DiskUsage\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Z\n" +
 	"\fCreateVolume\x12 .swarmnet.v1.CreateVolumeRequest\x1a!.swarmnet.v1.CreateVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12[\n" +
 	"\vListVolumes\x12\x1f.swarmnet.v1.ListVolumesRequest\x1a .swarmnet.v1.ListVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12P\n" +
 	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12U\n" +
@@ -1798,7 +1800,9 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*VolumeOptions)(nil),         // 32: swarmnet.v1.VolumeOptions
 	(*VolumeReport)(nil),          // 33: swarmnet.v1.VolumeReport
 	(*VolumeSize)(nil),            // 34: swarmnet.v1.VolumeSize
-	(*ObjectRef)(nil),             // 35: swarmnet.v1.ObjectRef
+	(*GetDiskUsageRequest)(nil),   // 35: swarmnet.v1.GetDiskUsageRequest
+	(*ObjectRef)(nil),             // 36: swarmnet.v1.ObjectRef
+	(*DiskUsage)(nil),             // 37: swarmnet.v1.DiskUsage
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
 	28, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
@@ -1829,29 +1833,31 @@ var file_swarmnet_v1_images_proto_depIdxs = []int32{
 	14, // 25: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
 	16, // 26: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
 	18, // 27: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	19, // 28: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	23, // 29: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	35, // 30: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	35, // 31: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	31, // 32: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 33: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	7,  // 34: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 35: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	8,  // 36: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	15, // 37: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	11, // 38: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
-	13, // 39: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
-	15, // 40: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	17, // 41: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	15, // 42: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	20, // 43: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	24, // 44: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	25, // 45: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	25, // 46: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	22, // 47: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 48: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	34, // [34:49] is the sub-list for method output_type
-	19, // [19:34] is the sub-list for method input_type
+	35, // 28: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
+	19, // 29: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	23, // 30: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	36, // 31: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	36, // 32: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	31, // 33: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 34: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	7,  // 35: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	5,  // 36: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	8,  // 37: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	15, // 38: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	11, // 39: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
+	13, // 40: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
+	15, // 41: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	17, // 42: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	15, // 43: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	37, // 44: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
+	20, // 45: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	24, // 46: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	25, // 47: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	25, // 48: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	22, // 49: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 50: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	35, // [35:51] is the sub-list for method output_type
+	19, // [19:35] is the sub-list for method input_type
 	19, // [19:19] is the sub-list for extension type_name
 	19, // [19:19] is the sub-list for extension extendee
 	0,  // [0:19] is the sub-list for field type_name
@@ -1864,6 +1870,7 @@ func file_swarmnet_v1_images_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_control_proto_init()
+	file_swarmnet_v1_diskusage_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()

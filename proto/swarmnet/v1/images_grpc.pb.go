@@ -28,6 +28,7 @@ const (
 	Images_ListImages_FullMethodName        = "/swarmnet.v1.Images/ListImages"
 	Images_RemoveImage_FullMethodName       = "/swarmnet.v1.Images/RemoveImage"
 	Images_PruneImages_FullMethodName       = "/swarmnet.v1.Images/PruneImages"
+	Images_GetDiskUsage_FullMethodName      = "/swarmnet.v1.Images/GetDiskUsage"
 	Images_CreateVolume_FullMethodName      = "/swarmnet.v1.Images/CreateVolume"
 	Images_ListVolumes_FullMethodName       = "/swarmnet.v1.Images/ListVolumes"
 	Images_RemoveVolume_FullMethodName      = "/swarmnet.v1.Images/RemoveVolume"
@@ -62,6 +63,8 @@ type ImagesClient interface {
 	RemoveImage(ctx context.Context, in *RemoveImageRequest, opts ...grpc.CallOption) (*RemoveImageResponse, error)
 	// PruneImages removes images that no container, service or rollback needs, and returns them. It needs the managers.
 	PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (*ImageList, error)
+	// GetDiskUsage measures the node's images, containers and volumes.
+	GetDiskUsage(ctx context.Context, in *GetDiskUsageRequest, opts ...grpc.CallOption) (*DiskUsage, error)
 	// CreateVolume creates an empty volume. If it exists with another device, the code is ALREADY_EXISTS.
 	CreateVolume(ctx context.Context, in *CreateVolumeRequest, opts ...grpc.CallOption) (*CreateVolumeResponse, error)
 	// ListVolumes returns the node's volumes, ordered by name.
@@ -187,6 +190,16 @@ func (c *imagesClient) PruneImages(ctx context.Context, in *PruneImagesRequest, 
 	return out, nil
 }
 
+func (c *imagesClient) GetDiskUsage(ctx context.Context, in *GetDiskUsageRequest, opts ...grpc.CallOption) (*DiskUsage, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiskUsage)
+	err := c.cc.Invoke(ctx, Images_GetDiskUsage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *imagesClient) CreateVolume(ctx context.Context, in *CreateVolumeRequest, opts ...grpc.CallOption) (*CreateVolumeResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateVolumeResponse)
@@ -264,6 +277,8 @@ type ImagesServer interface {
 	RemoveImage(context.Context, *RemoveImageRequest) (*RemoveImageResponse, error)
 	// PruneImages removes images that no container, service or rollback needs, and returns them. It needs the managers.
 	PruneImages(context.Context, *PruneImagesRequest) (*ImageList, error)
+	// GetDiskUsage measures the node's images, containers and volumes.
+	GetDiskUsage(context.Context, *GetDiskUsageRequest) (*DiskUsage, error)
 	// CreateVolume creates an empty volume. If it exists with another device, the code is ALREADY_EXISTS.
 	CreateVolume(context.Context, *CreateVolumeRequest) (*CreateVolumeResponse, error)
 	// ListVolumes returns the node's volumes, ordered by name.
@@ -310,6 +325,9 @@ func (UnimplementedImagesServer) RemoveImage(context.Context, *RemoveImageReques
 }
 func (UnimplementedImagesServer) PruneImages(context.Context, *PruneImagesRequest) (*ImageList, error) {
 	return nil, status.Error(codes.Unimplemented, "method PruneImages not implemented")
+}
+func (UnimplementedImagesServer) GetDiskUsage(context.Context, *GetDiskUsageRequest) (*DiskUsage, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetDiskUsage not implemented")
 }
 func (UnimplementedImagesServer) CreateVolume(context.Context, *CreateVolumeRequest) (*CreateVolumeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateVolume not implemented")
@@ -480,6 +498,24 @@ func _Images_PruneImages_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Images_GetDiskUsage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetDiskUsageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).GetDiskUsage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_GetDiskUsage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).GetDiskUsage(ctx, req.(*GetDiskUsageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Images_CreateVolume_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CreateVolumeRequest)
 	if err := dec(in); err != nil {
@@ -600,6 +636,10 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PruneImages",
 			Handler:    _Images_PruneImages_Handler,
+		},
+		{
+			MethodName: "GetDiskUsage",
+			Handler:    _Images_GetDiskUsage_Handler,
 		},
 		{
 			MethodName: "CreateVolume",
