@@ -59,7 +59,7 @@ func dockerHint(cmd *cobra.Command, word string) string {
 func (a *app) systemCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "system", Short: "Show and clean up this node",
 		Long: `Show and clean up this node, like docker system. "info" and "events" also work without the noun.`})
-	cmd.AddCommand(a.clusterInfoCmd(), a.eventsCmd(), a.systemPruneCmd(), a.dialStdioCmd())
+	cmd.AddCommand(a.clusterInfoCmd(), a.eventsCmd(), a.systemDfCmd(), a.systemPruneCmd(), a.dialStdioCmd())
 	return cmd
 }
 

@@ -1,0 +1,94 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/relay"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// nodesAtOnce bounds the connections that one command makes a manager relay.
+	nodesAtOnce = 16
+	// listTimeout is a node's time for a list. diskTimeout is its time for work on all of its files.
+	listTimeout = 30 * time.Second
+	diskTimeout = 10 * time.Minute
+)
+
+// Answer is the result of a request to one of several nodes.
+type Answer[T any] struct {
+	Node  string // its name
+	Value T
+	Err   error
+}
+
+// nodeRequest is a request about the images or volumes of a node.
+type nodeRequest[T any] func(context.Context, pb.ImagesClient) (T, error)
+
+// askNodes sends a request to the chosen nodes, and returns the answers in the order of Client.Nodes.
+func askNodes[T any](ctx context.Context, c Client, choose func(Node) bool, limit time.Duration, ask nodeRequest[T],
+) ([]Answer[T], error) {
+	all, err := c.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []Node
+	for _, n := range all {
+		if choose(n) {
+			nodes = append(nodes, n)
+		}
+	}
+	answers := eachNode(nodes, func(n Node) (T, error) { return askNode(ctx, conn, n, limit, ask) })
+	return answers, ctx.Err()
+}
+
+// eachNode calls ask for some nodes at a time. It does not wait for those that are down.
+func eachNode[T any](nodes []Node, ask func(Node) (T, error)) []Answer[T] {
+	answers := make([]Answer[T], len(nodes))
+	var g errgroup.Group
+	g.SetLimit(nodesAtOnce)
+	for i, n := range nodes {
+		answers[i].Node = n.Name()
+		if n.Status.State == swarmnet.NodeDown {
+			answers[i].Err = errors.New("down")
+			continue
+		}
+		g.Go(func() error {
+			answers[i].Value, answers[i].Err = ask(n)
+			return nil
+		})
+	}
+	_ = g.Wait() // each answer has its own error
+	return answers
+}
+
+func askNode[T any](ctx context.Context, manager grpc.ClientConnInterface, n Node, limit time.Duration,
+	ask nodeRequest[T]) (value T, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %s", limit))
+	defer cancel()
+	conn, err := relay.Dial(ctx, manager, string(n.ID))
+	if err == nil {
+		defer conn.Close()
+		value, err = ask(ctx, pb.NewImagesClient(conn))
+	}
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if status.Code(err) == codes.Unimplemented {
+		err = errors.New("the daemon or its manager is too old for this command: upgrade it")
+	}
+	return value, err
+}

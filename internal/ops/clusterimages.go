@@ -1,0 +1,65 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// ClusterImage is a version of an image under one name. Size and settings are those on the first of its nodes.
+type ClusterImage struct {
+	*pb.Image
+	Nodes []string
+}
+
+func runsContainerd(n Node) bool { return n.Description.Containerd != "" }
+
+// ImagesByNode lists the images of each node with containerd.
+func (c Client) ImagesByNode(ctx context.Context) ([]Answer[*pb.ImageList], error) {
+	list := func(ctx context.Context, api pb.ImagesClient) (*pb.ImageList, error) {
+		return api.ListImages(ctx, &pb.ListImagesRequest{})
+	}
+	return askNodes(ctx, c, runsContainerd, listTimeout, list)
+}
+
+// PruneImagesByNode prunes each node with containerd, and returns the removed images.
+func (c Client) PruneImagesByNode(ctx context.Context, req *pb.PruneImagesRequest) ([]Answer[*pb.ImageList], error) {
+	prune := func(ctx context.Context, api pb.ImagesClient) (*pb.ImageList, error) {
+		return api.PruneImages(ctx, req)
+	}
+	return askNodes(ctx, c, runsContainerd, diskTimeout, prune)
+}
+
+// DiskUsageByNode measures all nodes, because one without containerd may still have volumes.
+func (c Client) DiskUsageByNode(ctx context.Context) ([]Answer[*pb.DiskUsage], error) {
+	measure := func(ctx context.Context, api pb.ImagesClient) (*pb.DiskUsage, error) {
+		return api.GetDiskUsage(ctx, &pb.GetDiskUsageRequest{})
+	}
+	return askNodes(ctx, c, func(Node) bool { return true }, diskTimeout, measure)
+}
+
+// MergeImages returns each image of the nodes once. They are ordered by repository, and then the newest first.
+func MergeImages(answers []Answer[*pb.ImageList]) (out []ClusterImage) {
+	index := map[[3]string]int{}
+	for _, a := range answers {
+		for _, m := range a.Value.GetImages() {
+			key := [3]string{m.GetRepository(), m.GetTag(), m.GetDigest()}
+			i, known := index[key]
+			if !known {
+				i = len(out)
+				index[key] = i
+				out = append(out, ClusterImage{Image: m})
+			}
+			if !slices.Contains(out[i].Nodes, a.Node) { // it may have lost two tags there
+				out[i].Nodes = append(out[i].Nodes, a.Node)
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b ClusterImage) int {
+		return cmp.Or(cmp.Compare(a.GetRepository(), b.GetRepository()),
+			b.GetCreated().AsTime().Compare(a.GetCreated().AsTime()), cmp.Compare(a.GetTag(), b.GetTag()))
+	})
+	return out
+}
