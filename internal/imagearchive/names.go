@@ -27,7 +27,7 @@ type Named struct {
 // Names returns the named entries of the archive as they are. A name may occur more than once.
 func (a *Archive) Names() (all []Named, err error) {
 	index, isOCI := a.files[oci.ImageIndexFile]
-	list, isDocker := a.files[dockerList]
+	_, isDocker := a.files[dockerList]
 	if !isOCI && !isDocker {
 		return nil, errNoArchive
 	}
@@ -35,7 +35,7 @@ func (a *Archive) Names() (all []Named, err error) {
 		all, err = a.ociNames(index)
 	}
 	if isDocker && err == nil && len(all) == 0 {
-		all, err = a.dockerNames(list)
+		all, err = a.dockerNames()
 	}
 	if err == nil && len(all) == 0 {
 		err = errors.New("no image in the archive has a name: save it as NAME:TAG, not by its id")
@@ -62,9 +62,19 @@ func (a *Archive) ociNames(file oci.Descriptor) (all []Named, _ error) {
 	return all, nil
 }
 
-// dockerNames adds a manifest for each image in Docker's older format. Its bytes must never change, because services
-// are pinned to its digest.
-func (a *Archive) dockerNames(list oci.Descriptor) (all []Named, _ error) {
+// DockerImage is an entry of an archive's manifest.json.
+type DockerImage struct {
+	Names []string
+	// Manifest is made from the entry. Its bytes must never change, because services are pinned to its digest.
+	Manifest oci.Manifest
+}
+
+// DockerImages returns the images in Docker's older format, which every engine writes beside its index.
+func (a *Archive) DockerImages() (all []DockerImage, _ error) {
+	list, ok := a.files[dockerList]
+	if !ok {
+		return nil, errNoArchive
+	}
 	var entries []struct {
 		Config           string
 		RepoTags, Layers []string
@@ -84,8 +94,17 @@ func (a *Archive) dockerNames(list oci.Descriptor) (all []Named, _ error) {
 		m := oci.Manifest{MediaType: oci.MediaTypeImageManifest, Config: parts[0], Layers: parts[1:]}
 		m.SchemaVersion = 2
 		m.Config.MediaType = oci.MediaTypeImageConfig
-		root := a.add(m.MediaType, m)
-		for _, name := range entry.RepoTags {
+		all = append(all, DockerImage{entry.RepoTags, m})
+	}
+	return all, nil
+}
+
+// dockerNames adds the manifests of DockerImages to the archive.
+func (a *Archive) dockerNames() (all []Named, _ error) {
+	images, err := a.DockerImages()
+	for _, im := range images {
+		root := a.add(im.Manifest.MediaType, im.Manifest)
+		for _, name := range im.Names {
 			ref, err := swarmnet.ParseImage(name)
 			if err != nil {
 				return nil, err
@@ -93,5 +112,5 @@ func (a *Archive) dockerNames(list oci.Descriptor) (all []Named, _ error) {
 			all = append(all, Named{ref, root})
 		}
 	}
-	return all, nil
+	return all, err
 }

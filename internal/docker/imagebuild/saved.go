@@ -1,20 +1,18 @@
 package imagebuild
 
 import (
-	"archive/tar"
-	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
-	"path"
 	"path/filepath"
 
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/swarmnet/swarmnet/internal/imagearchive"
 )
 
 // blobDir is a folder whose files are named by their digests.
@@ -60,66 +58,22 @@ func (dir blobDir) decode(d oci.Descriptor, document any) error {
 // It follows manifest.json, which every engine writes. An engine's index may have attestations, with which each build
 // of the same source would get another digest.
 func (dir blobDir) readSaved(saved io.Reader) (m oci.Manifest, err error) {
-	files, err := dir.extract(saved)
+	archive, err := imagearchive.Read(saved, dir)
 	if err != nil {
 		return m, err
 	}
-	var entries []struct {
-		Config string
-		Layers []string
+	images, err := archive.DockerImages()
+	if len(images) != 1 {
+		return m, cmp.Or(err, errors.New("expected a manifest.json with one image"))
 	}
-	list, found := files["manifest.json"]
-	if !found || dir.decode(list, &entries) != nil || len(entries) != 1 {
-		return m, errors.New("expected a manifest.json with one image")
-	}
-	var parts []oci.Descriptor
-	for _, name := range append([]string{entries[0].Config}, entries[0].Layers...) {
-		d, found := files[path.Clean(name)]
-		if !found {
-			return m, fmt.Errorf("it lacks the file %q", name)
-		}
-		parts = append(parts, d)
-	}
-	m = oci.Manifest{Versioned: schema, MediaType: oci.MediaTypeImageManifest, Config: parts[0], Layers: parts[1:]}
-	m.Config.MediaType = oci.MediaTypeImageConfig
-	return m, nil
+	return images[0].Manifest, nil
 }
 
-// extract stores the files of a tar archive as layers, and returns them by name.
-func (dir blobDir) extract(archive io.Reader) (map[string]oci.Descriptor, error) {
-	files := map[string]oci.Descriptor{}
-	links := map[string]string{} // Docker saves a repeated layer as a link
-	for r := tar.NewReader(archive); ; {
-		h, err := r.Next()
-		if err == io.EOF {
-			break
-		}
-		switch {
-		case err != nil:
-		case h.Typeflag == tar.TypeSymlink:
-			links[path.Clean(h.Name)] = path.Join(path.Dir(h.Name), h.Linkname)
-		case h.Typeflag == tar.TypeReg:
-			content := bufio.NewReader(r)
-			files[path.Clean(h.Name)], err = dir.put(layerType(content), content)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	for name, target := range links {
-		if d, found := files[target]; found {
-			files[name] = d
-		}
-	}
-	return files, nil
-}
+// Put implements imagearchive.Store.
+func (dir blobDir) Put(content io.Reader) (oci.Descriptor, error) { return dir.put("", content) }
 
-func layerType(content *bufio.Reader) string {
-	switch magic, _ := content.Peek(4); {
-	case bytes.HasPrefix(magic, []byte("\x1f\x8b")):
-		return oci.MediaTypeImageLayerGzip
-	case string(magic) == "\x28\xb5\x2f\xfd":
-		return oci.MediaTypeImageLayerZstd
-	}
-	return oci.MediaTypeImageLayer
+// Open implements imagearchive.Store for documents, which are small.
+func (dir blobDir) Open(d digest.Digest) (io.Reader, error) {
+	text, err := os.ReadFile(dir.path(oci.Descriptor{Digest: d}))
+	return bytes.NewReader(text), err
 }
