@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
@@ -34,7 +35,9 @@ func (a *app) noteImage(spec *pb.ServiceSpec, pin ops.Pin, quiet bool) {
 	if pin.Warning != "" {
 		a.note(pin.Warning)
 	}
-	if image := spec.GetTask().GetContainer().GetImage(); image != "" && !quiet {
+	image := spec.GetTask().GetContainer().GetImage()
+	typedByUser := pin.Source == "" && strings.Contains(image, "@")
+	if image != "" && !typedByUser && !quiet {
 		a.note(imagetags.Describe(image, pin.Source))
 	}
 }

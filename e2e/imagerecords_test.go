@@ -73,6 +73,7 @@ func TestContainersFollowTheRecordOfATag(t *testing.T) {
 	c.sh("n2", "! swarmnet"+runBuild+job+" 2>&1", "may not fetch it")
 	c.sh("n1", "swarmnet --node n2"+runBuild+job, "<first>")
 	c.sh("n1", loadBuild(t, job, "second"))
+	c.sh("n1", "swarmnet images --cluster --format {{.Tag}}@{{.Nodes}} localhost/job", "1@n1", "<none>@n1,n2")
 	c.sh("n2", dockerAPI+"docker run --rm --network none "+job+" /bin/version", "<second>")
 	c.sh("n2", loadBuild(t, job, "mine")+"swarmnet"+runBuild+job, "to adopt it", "<second>")
 	c.sh("n1", loadBuild(t, job, "third")+createBuild+job+" --no-resolve-image --name job\n"+

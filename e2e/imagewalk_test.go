@@ -30,7 +30,7 @@ func TestContainersLongRandomImages(t *testing.T) {
 				w.load, w.load, w.load, w.loadOnWorker, w.tag, w.push, w.push, w.deploy, w.deploy, w.deploy, w.deploy,
 				w.run, w.run, w.rollback, w.rollback, w.prune, w.prune, w.switchRegistry, w.stepClock, w.switchNode,
 			}
-			for range number("SWARMNET_ROUNDS", 5) {
+			for range 5 {
 				for _, i := range w.rand.Perm(len(steps)) {
 					steps[i]()
 				}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -21,7 +22,45 @@ func (c Client) ImagesByNode(ctx context.Context) ([]Answer[*pb.ImageList], erro
 	list := func(ctx context.Context, api pb.ImagesClient) (*pb.ImageList, error) {
 		return api.ListImages(ctx, &pb.ListImagesRequest{})
 	}
-	return askNodes(ctx, c, runsContainerd, listTimeout, list)
+	answers, err := askNodes(ctx, c, runsContainerd, listTimeout, list)
+	if err != nil {
+		return nil, err
+	}
+	return answers, c.applyRecords(ctx, answers)
+}
+
+// applyRecords takes each recorded tag from the images that it does not mean, and gives it to those that it does.
+func (c Client) applyRecords(ctx context.Context, answers []Answer[*pb.ImageList]) error {
+	tags, err := c.ImageTags(ctx)
+	if err != nil {
+		return err
+	}
+	list, err := tags.ListTags(ctx, &pb.ListTagsRequest{})
+	if keepsNoRecords(err) {
+		return nil
+	}
+	recorded := map[string]bool{}   // by REPOSITORY:TAG
+	tagsOf := map[string][]string{} // by REPOSITORY@DIGEST
+	for _, tag := range list.GetTags() {
+		ref, _ := swarmnet.ParseImage(tag.GetName()) // the managers have checked it
+		recorded[tag.GetName()] = true
+		for _, load := range tag.GetLoads() {
+			image := ref.Repository() + "@" + load.GetDigest()
+			tagsOf[image] = append(tagsOf[image], ref.Tag)
+		}
+	}
+	for _, a := range answers {
+		for _, m := range a.Value.GetImages() {
+			own := tagsOf[m.GetRepository()+"@"+m.GetDigest()]
+			if recorded[m.GetRepository()+":"+m.GetTag()] && !slices.Contains(own, m.GetTag()) {
+				m.Tag = ""
+			}
+			if m.GetTag() == "" && len(own) > 0 {
+				m.Tag = own[0]
+			}
+		}
+	}
+	return err
 }
 
 // PruneImagesByNode prunes each node with containerd, and returns the removed images.
