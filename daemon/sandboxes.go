@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/containerid"
 	"github.com/swarmnet/swarmnet/internal/limits"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -34,7 +35,7 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	if err != nil {
 		return nil, err
 	}
-	id := swarmnet.TaskID(swarmnet.NewID())
+	id := containerid.New()
 	if spec.Name == "" {
 		spec.Name = s.d.local.Read().ChooseName(id)
 	}

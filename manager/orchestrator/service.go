@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/containerid"
 	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -278,7 +279,7 @@ func (s *service) followNodes(slots []*slot) []*slot {
 func (s *service) create(sl *slot, desired swarmnet.DesiredState, notBefore time.Time) {
 	rev := strconv.FormatUint(s.d.View().Revision(), 10)
 	t := swarmnet.Task{
-		ID:      swarmnet.TaskID(swarmnet.DeriveID("task", string(s.ID), strconv.Itoa(int(sl.number)), string(sl.node), rev)),
+		ID:      containerid.Derive("task", string(s.ID), strconv.Itoa(int(sl.number)), string(sl.node), rev),
 		Service: s.ID, ServiceName: s.Spec.Name, Slot: sl.number, Node: sl.node,
 		SpecVersion: s.SpecVersion, Ports: s.Ports, Desired: desired, NotBefore: notBefore,
 	}
