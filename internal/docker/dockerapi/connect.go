@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -51,6 +52,12 @@ func (c *call) disconnectContainer(api nodeAPI) error {
 	_, err = api.DisconnectNetwork(c.ctx, &pb.DisconnectNetworkRequest{
 		Sandbox: string(b.ID), Network: c.ref(), Force: req.Force,
 	})
+	bridge := swarmnet.PredefinedNetworkID(swarmnet.DriverBridge)
+	onBridge := slices.ContainsFunc(b.Endpoints, func(e swarmnet.Endpoint) bool { return e.Network == bridge })
+	if status.Code(err) == codes.FailedPrecondition && c.ref() == swarmnet.DriverBridge && !onBridge {
+		// Terraform always tries this, and continues only after these words.
+		return fail(http.StatusForbidden, "container %s is not connected to the network bridge", b.ID)
+	}
 	return c.connected(err)
 }
 

@@ -69,8 +69,11 @@ func (v boxView) networkName(id swarmnet.NetworkID) string {
 }
 
 func (v boxView) settings(b box) (*container.Config, *container.HostConfig) {
+	if len(b.Spec.Networks) > 0 { // NetworkMode is the name of the first, unless a client has sent one
+		first := v.networkName(b.Spec.Networks[0].Network)
+		b.Spec.Networks = []swarmnet.NetworkAttachment{{Network: swarmnet.NetworkID(first)}}
+	}
 	c, h := dockerspec.SandboxToDocker(b.Spec, v.image(b).config())
-	h.NetworkMode = container.NetworkMode(v.networkName(swarmnet.NetworkID(h.NetworkMode)))
 	if b.Spec.Mode == swarmnet.ModeNetworks || b.Spec.Mode == swarmnet.ModeNone {
 		c.Hostname = cmp.Or(c.Hostname, swarmnet.ShortID(b.ID))
 	}

@@ -1,6 +1,7 @@
 package dockerspec
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -25,19 +26,19 @@ func SandboxForm(d ContainerRequest, s swarmnet.SandboxSpec, image container.Con
 	written.Config.Env, written.Config.Labels = c.Env, c.Labels
 	written.Config.Volumes = union(image.Volumes, written.Config.Volumes)
 	written.Config.ExposedPorts = union(c.ExposedPorts, written.Config.ExposedPorts)
-	switch mode := &written.Host.NetworkMode; {
-	case mode.IsContainer():
-		*mode = h.NetworkMode
-	case *mode == "":
-		*mode = "default"
+	// The mode is stored even if it equals ours, which follows later changes of the networks. Docker only replaces the
+	// name of a container by its id.
+	var form []spelling
+	if mode := cmp.Or(written.Host.NetworkMode, "default"); !mode.IsContainer() {
+		form = append(form, spelling{Path: "Host.NetworkMode", Written: encoded(reflect.ValueOf(mode))})
 	}
+	written.Host.NetworkMode = h.NetworkMode
 	// Other fields that a client has left out show their defaults, or the values of the image.
 	stayEmpty := []string{
 		"Config.AttachStdin", "Config.AttachStdout", "Config.AttachStderr", "Config.Healthcheck.Interval",
 		"Config.Healthcheck.Timeout", "Config.Healthcheck.Retries", "Host.Mounts", "Host.Sysctls",
 		"Host.Resources.NanoCPUs",
 	}
-	var form []spelling
 	differences(reflect.ValueOf(settings{c, h}), reflect.ValueOf(written), "", func(sp spelling) {
 		if v, _ := field(reflect.ValueOf(written), sp.Path); !v.IsZero() || slices.Contains(stayEmpty, sp.Path) {
 			form = append(form, sp)
@@ -53,7 +54,7 @@ func union[M ~map[K]struct{}, K comparable](a, b M) M {
 	return all
 }
 
-// spell applies a DockerForm. It compares no checksums, because the settings of a container are fixed.
+// spell applies a DockerForm. It compares no checksums, because UpdatedForm drops outdated spellings.
 func (s settings) spell(form string) {
 	for _, sp := range decodeForm(form) {
 		if v, ok := field(reflect.ValueOf(s), sp.Path); ok {
