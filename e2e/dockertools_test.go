@@ -171,12 +171,15 @@ func TestContainersLongAnswerLikeSwarm(t *testing.T) {
 	c.comparePeers([]peerRequest{
 		{status: 503, line: "GET /services"},
 		{status: 503, line: "GET /swarm"},
-		{status: 503, line: "POST /swarm/leave"},
+		{status: 503, line: "POST /swarm/leave", says: `"This node is not part of a swarm"`},
 		{status: 200, line: "GET /version", lacks: ".BuildTime .Components.0.Details.BuildTime"},
 	})
 	c.initBothClusters()
 	c.comparePeers([]peerRequest{
-		{status: 503, line: `POST /swarm/init {"ListenAddr":"0.0.0.0:2377"}`},
+		{status: 503, line: `POST /swarm/init {"ListenAddr":"0.0.0.0:2377"}`, says: `"This node is already part of ` +
+			`a swarm. Use \"docker swarm leave\" to leave this swarm and join another one."`},
+		{status: 503, line: `POST /swarm/join {"ListenAddr":"0.0.0.0:2377","RemoteAddrs":["192.0.2.1"]}`,
+			says: "This node is already part of a swarm"},
 		{status: 200, line: "GET /swarm", lacks: ".Spec.Raft.*"},
 		{status: 200, line: "GET /info", keep: "node=.Swarm.NodeID", lacks: `.BridgeNf* .KernelMemory* .*Commit.Expected
 			.DriverStatus.0 .RegistryConfig.* .Runtimes.* .SecurityOptions.0 .Warnings .CgroupVersion .*.Raft.*

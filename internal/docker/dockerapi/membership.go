@@ -14,6 +14,13 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
+// Scripts look for these words of dockerd.
+var (
+	errInSwarm = fail(http.StatusServiceUnavailable,
+		`This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.`)
+	errNoSwarm = fail(http.StatusServiceUnavailable, "This node is not part of a swarm")
+)
+
 // joining checks the settings that a new member of any role has, and returns two of them.
 func joining(listen, dataPath string, d swarm.NodeAvailability) (string, pb.Availability, error) {
 	if listen == "0.0.0.0:2377" { // clients send Swarm's default, and the daemon has its own
@@ -47,6 +54,7 @@ func (c *call) initSwarm() error {
 	if err != nil {
 		return err
 	}
+	member := !d.ForceNewCluster && c.inSwarm()
 	var made interface{ GetNodeId() string }
 	if d.ForceNewCluster {
 		made, err = pb.NewRecoveryClient(conn).ForceNewCluster(c.ctx,
@@ -57,6 +65,9 @@ func (c *call) initSwarm() error {
 			Availability: availability, Autolock: d.AutoLockManagers || d.Spec.EncryptionConfig.AutoLockManagers,
 			CaCert: []byte(d.Spec.CAConfig.SigningCACert), CaKey: []byte(d.Spec.CAConfig.SigningCAKey),
 		})
+	}
+	if member && noManager(err) {
+		return errInSwarm
 	}
 	if err != nil {
 		return err
@@ -77,18 +88,38 @@ func (c *call) joinSwarm() error {
 	if err != nil {
 		return err
 	}
-	return c.onLocal(func(local pb.LocalClient) (any, error) {
+	member := c.inSwarm()
+	err = c.onLocal(func(local pb.LocalClient) (any, error) {
 		return local.JoinCluster(c.ctx, &pb.JoinClusterRequest{
 			Token: d.JoinToken, Remotes: remotes, ListenAddr: listen, AdvertiseAddr: d.AdvertiseAddr,
 			Availability: availability,
 		})
 	})
+	if member && noManager(err) {
+		return errInSwarm
+	}
+	return err
 }
 
 func (c *call) leaveSwarm() error {
-	return c.onLocal(func(local pb.LocalClient) (any, error) {
+	member := c.inSwarm()
+	err := c.onLocal(func(local pb.LocalClient) (any, error) {
 		return local.Leave(c.ctx, &pb.LeaveRequest{Force: c.flag("force")})
 	})
+	if !member && noManager(err) {
+		return errNoSwarm
+	}
+	return err
+}
+
+// inSwarm reports whether the node is known to be in a cluster.
+func (c *call) inSwarm() bool {
+	local, err := c.ops.Local(c.ctx)
+	if err != nil {
+		return false
+	}
+	info, _ := local.Info(c.ctx, &pb.InfoRequest{})
+	return info.GetNodeId() != "" || info.GetLocked()
 }
 
 func (c *call) unlock() error {
