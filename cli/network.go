@@ -90,7 +90,7 @@ Docker's names of options.`,
 	f := cmd.Flags()
 	f.StringVarP(&s.Driver, "driver", "d", swarmnet.DriverBridge, strings.Join(driver.Makeable(), ", "))
 	f.BoolVar(&s.Internal, "internal", false, "block access to other networks")
-	f.BoolVar(&s.Attachable, "attachable", false, "overlay: allow standalone sandboxes to attach")
+	f.BoolVar(&s.Attachable, "attachable", false, "allow standalone sandboxes to attach; only overlays need it")
 	f.BoolVar(&s.Encrypted, "encrypted", false, "overlay: encrypt the traffic between nodes with WireGuard")
 	f.BoolVar(&s.Multicast, "multicast", false, "overlay: multicast and broadcast reach the members on all nodes")
 	f.BoolVar(&s.Ingress, "ingress", false, "overlay: use this network for ports in ingress mode")

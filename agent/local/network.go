@@ -118,8 +118,8 @@ func normalise(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, driver.Driver, 
 	case spec.SeveralSubnets():
 		return spec, d, refuse(Invalid, "a %s network has at most one subnet of each family: "+
 			"make a second network, or use --driver overlay", d.Name)
-	case spec.Ingress || spec.Attachable:
-		return spec, d, refuse(Invalid, "an ingress or attachable network spans a cluster: make it with --driver overlay")
+	case spec.Ingress:
+		return spec, d, refuse(Invalid, "an ingress network spans a cluster: make it with --driver overlay")
 	case d.Addresses == driver.Theirs && (len(spec.IPAM) > 0 || spec.IPv6 || spec.Internal):
 		return spec, d, refuse(Invalid, "addresses and gateways of a %s network are its plugins' to give: leave out --subnet and its like, --ipv6 and --internal, and say it in the configuration", d.Name)
 	}

@@ -2407,7 +2407,7 @@ type NetworkSpec struct {
 	Options map[string]string `protobuf:"bytes,4,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The network has no gateway, so its members cannot reach other networks.
 	Internal bool `protobuf:"varint,5,opt,name=internal,proto3" json:"internal,omitempty"`
-	// Sandboxes that belong to no service may join. Only for overlay networks.
+	// Sandboxes that belong to no service may join. Networks of a single node always allow that.
 	Attachable bool `protobuf:"varint,6,opt,name=attachable,proto3" json:"attachable,omitempty"`
 	// The network carries the connections to ports in ingress mode. A cluster has at most one such network. It can be
 	// neither internal nor attachable.
