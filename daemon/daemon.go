@@ -167,6 +167,7 @@ type daemon struct {
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex
+	updateLock  sync.Mutex   // orders the calls of UpdateSandbox
 	probing     atomic.Int32 // number of running calls of answerProbe and answerCheckup
 
 	mu      sync.Mutex

@@ -41,7 +41,8 @@ type Executor struct {
 	held     map[swarmnet.TaskID]*holding
 	expected map[swarmnet.TaskID][]chan struct{} // see Expect
 
-	endedMu sync.Mutex // orders the changes of EndedDir
+	endedMu sync.Mutex   // orders the changes of EndedDir
+	specMu  sync.RWMutex // keeps SetLimits from overwriting the spec file of a later run
 }
 
 var _ executor.Executor = (*Executor)(nil)

@@ -66,7 +66,10 @@ func (e *Executor) launch(spec executor.Spec, clients int) (*holding, error) {
 	if err := removeCgroup(dir); err != nil { // of an earlier run
 		return nil, err
 	}
-	if err := prepare(dir, spec, confined, e.cfg.Policy, clients); err != nil {
+	e.specMu.RLock()
+	err = prepare(dir, spec, confined, e.cfg.Policy, clients)
+	e.specMu.RUnlock()
+	if err != nil {
 		return nil, err
 	}
 	if err := confined.cgroupError(confined.Cgroup.Create(confined.Limits)); err != nil {

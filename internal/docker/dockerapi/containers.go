@@ -3,6 +3,7 @@ package dockerapi
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -134,6 +135,10 @@ func (c *call) createContainer(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
+	ownMounts := spec.Task.Mounts
+	if err := c.inheritMounts(api, &spec.Task, req.HostConfig); err != nil {
+		return err
+	}
 	req.Image = written
 	spec.DockerForm = dockerspec.SandboxForm(req, spec, im.config())
 	spec.Name = strings.TrimPrefix(c.query("name"), "/")
@@ -145,7 +150,7 @@ func (c *call) createContainer(api nodeAPI) error {
 	} else if err != nil {
 		return c.nameTaken(api, spec.Name, err)
 	}
-	c.createVolumes(api, spec.Task.Mounts)
+	c.createVolumes(api, ownMounts)
 	for _, n := range notes {
 		warnings = append(warnings, n.Field+": "+n.Text)
 	}
@@ -212,6 +217,10 @@ func (c *call) pruneContainers(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
+	var written *pb.ContainerSizesResponse
+	if slices.ContainsFunc(all, func(b box) bool { return b.Spec.Task.Container != nil }) {
+		written, _ = api.ContainerSizes(c.ctx, &pb.ContainerSizesRequest{}) // the prune works without the figure
+	}
 	var report container.PruneReport
 	for _, b := range all {
 		if config, _ := view.settings(b); !f.prunable(config.Labels) {
@@ -220,6 +229,7 @@ func (c *call) pruneContainers(api nodeAPI) error {
 		switch _, err := api.RemoveSandbox(c.ctx, &pb.RemoveSandboxRequest{Ref: string(b.ID)}); status.Code(err) {
 		case codes.OK:
 			report.ContainersDeleted = append(report.ContainersDeleted, string(b.ID))
+			report.SpaceReclaimed += uint64(written.GetSizes()[string(b.ID)])
 		case codes.NotFound, codes.FailedPrecondition: // another client has removed or started it
 		default:
 			return err

@@ -31,6 +31,7 @@ func nodeRoutes() []route {
 		{"POST /containers/{ref}/restart", onContainer((*call).restartContainer)},
 		{"POST /containers/{ref}/kill", onContainer((*call).killContainer)},
 		{"POST /containers/{ref}/rename", onContainer((*call).renameContainer)},
+		{"POST /containers/{ref}/update", onContainer((*call).updateContainer)},
 		{"POST /containers/{ref}/wait", onNode((*call).waitContainer)},
 		{"POST /containers/{ref}/attach", onContainer((*call).attachContainer)},
 		{"POST /containers/{ref}/resize", onContainer((*call).resizeContainer)},

@@ -29,7 +29,6 @@ func (c *call) refuseRoute() error {
 	for _, r := range []struct{ begins, ends, why string }{
 		{"/containers/", "/export", "use `docker exec` and tar"},
 		{"/containers/", "/changes", "it does not compare a container with its image"},
-		{"/containers/", "/update", "the settings of a container are fixed: create a new one"},
 		{"/containers/", "/attach/ws", "attach without a WebSocket"},
 		{"/containers/", "/checkpoints", "it has no checkpoints"},
 		{"/images/search", "", "ask the registry itself"},

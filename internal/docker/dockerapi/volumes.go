@@ -2,10 +2,12 @@ package dockerapi
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net/http"
 
 	"github.com/moby/moby/api/types/volume"
+	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
@@ -118,9 +120,27 @@ func (c *call) pruneVolumes(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	deleted, err := ops.PruneVolumes(c.ctx, api, all, f.prunable)
+	remover := &measuringRemover{ImagesClient: api}
+	deleted, err := ops.PruneVolumes(c.ctx, remover, all, f.prunable)
 	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, volume.PruneReport{VolumesDeleted: append([]string{}, deleted...)})
+	report := volume.PruneReport{VolumesDeleted: append([]string{}, deleted...), SpaceReclaimed: remover.reclaimed}
+	return c.reply(http.StatusOK, report)
+}
+
+// measuringRemover adds up the sizes of the volumes that it removes. Measuring all volumes at once could take long.
+type measuringRemover struct {
+	pb.ImagesClient
+	reclaimed uint64
+}
+
+func (m *measuringRemover) RemoveVolume(ctx context.Context, ref *pb.ObjectRef, opts ...grpc.CallOption,
+) (*pb.RemoveVolumeResponse, error) {
+	list, _ := m.ListVolumes(ctx, &pb.ListVolumesRequest{Name: ref.GetRef(), Sizes: true}) // otherwise it counts as 0
+	resp, err := m.ImagesClient.RemoveVolume(ctx, ref, opts...)
+	if err == nil && len(list.GetVolumes()) == 1 {
+		m.reclaimed += list.GetVolumes()[0].GetSize().GetBytes()
+	}
+	return resp, err
 }

@@ -27,7 +27,7 @@ type ContainerRequest struct {
 }
 
 // SandboxFromDocker returns the spec for a container, and notes on what has no effect. image has the settings of its
-// image. The spec has no name, its networks are not resolved, and it is not validated.
+// image. The spec has no name, its networks and VolumesFrom are not resolved, and it is not validated.
 func SandboxFromDocker(d ContainerRequest, image container.Config) (swarmnet.SandboxSpec, []Note, error) {
 	var r reader
 	c, h := value(d.Config), value(d.HostConfig)
@@ -108,8 +108,7 @@ func (r *reader) restart(s *swarmnet.SandboxSpec, d container.RestartPolicy) {
 	s.Task.Restart.MaxAttempts = number[uint32](r, field+".MaximumRetryCount", d.MaximumRetryCount)
 }
 
-func (r *reader) confinement(t *swarmnet.TaskSpec, h container.HostConfig) {
-	limits := &t.Resources.Limits
+func (r *reader) limits(h container.HostConfig) (limits swarmnet.Limits) {
 	limits.MemoryBytes = number[uint64](r, "HostConfig.Memory", h.Memory)
 	limits.NanoCPUs = number[uint64](r, "HostConfig.NanoCpus", h.NanoCPUs)
 	limits.Pids = uint64(max(0, value(h.PidsLimit)))
@@ -121,6 +120,11 @@ func (r *reader) confinement(t *swarmnet.TaskSpec, h container.HostConfig) {
 	default:
 		limits.NanoCPUs = uint64(max(1, h.CPUQuota*1e9/cmp.Or(h.CPUPeriod, 100_000)))
 	}
+	return limits
+}
+
+func (r *reader) confinement(t *swarmnet.TaskSpec, h container.HostConfig) {
+	t.Resources.Limits = r.limits(h)
 	for _, option := range h.SecurityOpt {
 		if option == "label=disable" || option == "label:disable" { // no container gets a label
 			continue
@@ -168,7 +172,6 @@ func (r *reader) files(t *swarmnet.TaskSpec, c container.Config, h container.Hos
 func (r *reader) unsupported(h container.HostConfig) {
 	const field = "HostConfig."
 	r.lacks(h.Privileged, field+"Privileged", "privileged containers: add capabilities and devices")
-	r.lacks(len(h.VolumesFrom) > 0, field+"VolumesFrom", "volumes from other containers: mount them by their names")
 	r.lacks(h.MaskedPaths != nil, field+"MaskedPaths", "other masked paths than the usual ones")
 	r.lacks(h.ReadonlyPaths != nil, field+"ReadonlyPaths", "other read-only paths than the usual ones")
 	r.lacks(h.Umask != nil, field+"Umask", "setting for the umask")

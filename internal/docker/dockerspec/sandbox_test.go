@@ -145,6 +145,8 @@ func TestNoFieldOfAContainerIsLostSilently(t *testing.T) {
 	harmless := slices.Concat(
 		// These are for the client. It sets the size of the terminal again after the start.
 		strings.Fields("AttachStdin AttachStdout AttachStderr StdinOnce ContainerIDFile ConsoleSize"),
+		// The caller resolves this.
+		[]string{"VolumesFrom"},
 		// These are for builds, Windows and Docker Desktop.
 		strings.Fields("OnBuild Shell ArgsEscaped Consistency"),
 		// These only describe an endpoint.

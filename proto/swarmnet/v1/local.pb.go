@@ -1851,6 +1851,97 @@ func (x *RenameSandboxRequest) GetName() string {
 	return ""
 }
 
+// UpdateSandboxRequest has new settings for a sandbox. Absent ones stay as they are.
+type UpdateSandboxRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reference to the sandbox.
+	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	// As in Limits.
+	NanoCpus *uint64 `protobuf:"varint,2,opt,name=nano_cpus,json=nanoCpus,proto3,oneof" json:"nano_cpus,omitempty"`
+	// As in Limits.
+	MemoryBytes *uint64 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3,oneof" json:"memory_bytes,omitempty"`
+	// As in Limits.
+	Pids *uint64 `protobuf:"varint,4,opt,name=pids,proto3,oneof" json:"pids,omitempty"`
+	// Restart policy: "no", "on-failure", "on-failure:N", "always" or "unless-stopped".
+	Restart string `protobuf:"bytes,5,opt,name=restart,proto3" json:"restart,omitempty"`
+	// Additions to SandboxSpec.docker_form.
+	DockerForm    string `protobuf:"bytes,6,opt,name=docker_form,json=dockerForm,proto3" json:"docker_form,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateSandboxRequest) Reset() {
+	*x = UpdateSandboxRequest{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateSandboxRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateSandboxRequest) ProtoMessage() {}
+
+func (x *UpdateSandboxRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateSandboxRequest.ProtoReflect.Descriptor instead.
+func (*UpdateSandboxRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *UpdateSandboxRequest) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *UpdateSandboxRequest) GetNanoCpus() uint64 {
+	if x != nil && x.NanoCpus != nil {
+		return *x.NanoCpus
+	}
+	return 0
+}
+
+func (x *UpdateSandboxRequest) GetMemoryBytes() uint64 {
+	if x != nil && x.MemoryBytes != nil {
+		return *x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *UpdateSandboxRequest) GetPids() uint64 {
+	if x != nil && x.Pids != nil {
+		return *x.Pids
+	}
+	return 0
+}
+
+func (x *UpdateSandboxRequest) GetRestart() string {
+	if x != nil {
+		return x.Restart
+	}
+	return ""
+}
+
+func (x *UpdateSandboxRequest) GetDockerForm() string {
+	if x != nil {
+		return x.DockerForm
+	}
+	return ""
+}
+
 type TopResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The processes.
@@ -1861,7 +1952,7 @@ type TopResponse struct {
 
 func (x *TopResponse) Reset() {
 	*x = TopResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +1964,7 @@ func (x *TopResponse) String() string {
 func (*TopResponse) ProtoMessage() {}
 
 func (x *TopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +1977,7 @@ func (x *TopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopResponse.ProtoReflect.Descriptor instead.
 func (*TopResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TopResponse) GetProcesses() []*Process {
@@ -1907,7 +1998,7 @@ type StatsRequest struct {
 
 func (x *StatsRequest) Reset() {
 	*x = StatsRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2010,7 @@ func (x *StatsRequest) String() string {
 func (*StatsRequest) ProtoMessage() {}
 
 func (x *StatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2023,7 @@ func (x *StatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsRequest.ProtoReflect.Descriptor instead.
 func (*StatsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StatsRequest) GetRefs() []string {
@@ -1953,7 +2044,7 @@ type StatsResponse struct {
 
 func (x *StatsResponse) Reset() {
 	*x = StatsResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1965,7 +2056,7 @@ func (x *StatsResponse) String() string {
 func (*StatsResponse) ProtoMessage() {}
 
 func (x *StatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1978,7 +2069,7 @@ func (x *StatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsResponse.ProtoReflect.Descriptor instead.
 func (*StatsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StatsResponse) GetSandboxes() []*SandboxStats {
@@ -2015,7 +2106,7 @@ type SandboxStats struct {
 
 func (x *SandboxStats) Reset() {
 	*x = SandboxStats{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2118,7 @@ func (x *SandboxStats) String() string {
 func (*SandboxStats) ProtoMessage() {}
 
 func (x *SandboxStats) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2131,7 @@ func (x *SandboxStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxStats.ProtoReflect.Descriptor instead.
 func (*SandboxStats) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SandboxStats) GetId() string {
@@ -2129,7 +2220,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2232,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2245,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Process) GetPid() int32 {
@@ -2220,7 +2311,7 @@ type RemoveSandboxRequest struct {
 
 func (x *RemoveSandboxRequest) Reset() {
 	*x = RemoveSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2232,7 +2323,7 @@ func (x *RemoveSandboxRequest) String() string {
 func (*RemoveSandboxRequest) ProtoMessage() {}
 
 func (x *RemoveSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2245,7 +2336,7 @@ func (x *RemoveSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSandboxRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RemoveSandboxRequest) GetRef() string {
@@ -2277,7 +2368,7 @@ type RemoveSandboxResponse struct {
 
 func (x *RemoveSandboxResponse) Reset() {
 	*x = RemoveSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2289,7 +2380,7 @@ func (x *RemoveSandboxResponse) String() string {
 func (*RemoveSandboxResponse) ProtoMessage() {}
 
 func (x *RemoveSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2302,7 +2393,7 @@ func (x *RemoveSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSandboxResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{32}
 }
 
 type ConnectNetworkRequest struct {
@@ -2317,7 +2408,7 @@ type ConnectNetworkRequest struct {
 
 func (x *ConnectNetworkRequest) Reset() {
 	*x = ConnectNetworkRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2420,7 @@ func (x *ConnectNetworkRequest) String() string {
 func (*ConnectNetworkRequest) ProtoMessage() {}
 
 func (x *ConnectNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2433,7 @@ func (x *ConnectNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectNetworkRequest.ProtoReflect.Descriptor instead.
 func (*ConnectNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ConnectNetworkRequest) GetSandbox() string {
@@ -2374,7 +2465,7 @@ type DisconnectNetworkRequest struct {
 
 func (x *DisconnectNetworkRequest) Reset() {
 	*x = DisconnectNetworkRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2477,7 @@ func (x *DisconnectNetworkRequest) String() string {
 func (*DisconnectNetworkRequest) ProtoMessage() {}
 
 func (x *DisconnectNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2490,7 @@ func (x *DisconnectNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectNetworkRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DisconnectNetworkRequest) GetSandbox() string {
@@ -2440,7 +2531,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2543,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2556,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExecRequest) GetMessage() isExecRequest_Message {
@@ -2592,7 +2683,7 @@ type ExecStart struct {
 
 func (x *ExecStart) Reset() {
 	*x = ExecStart{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2695,7 @@ func (x *ExecStart) String() string {
 func (*ExecStart) ProtoMessage() {}
 
 func (x *ExecStart) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2708,7 @@ func (x *ExecStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecStart.ProtoReflect.Descriptor instead.
 func (*ExecStart) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ExecStart) GetRef() string {
@@ -2721,7 +2812,7 @@ type PreparedExec struct {
 
 func (x *PreparedExec) Reset() {
 	*x = PreparedExec{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +2824,7 @@ func (x *PreparedExec) String() string {
 func (*PreparedExec) ProtoMessage() {}
 
 func (x *PreparedExec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +2837,7 @@ func (x *PreparedExec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreparedExec.ProtoReflect.Descriptor instead.
 func (*PreparedExec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PreparedExec) GetId() string {
@@ -2790,7 +2881,7 @@ type ResizeExecRequest struct {
 
 func (x *ResizeExecRequest) Reset() {
 	*x = ResizeExecRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +2893,7 @@ func (x *ResizeExecRequest) String() string {
 func (*ResizeExecRequest) ProtoMessage() {}
 
 func (x *ResizeExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +2906,7 @@ func (x *ResizeExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeExecRequest.ProtoReflect.Descriptor instead.
 func (*ResizeExecRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ResizeExecRequest) GetId() string {
@@ -2845,7 +2936,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2948,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2961,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WindowSize) GetRows() uint32 {
@@ -2902,7 +2993,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2914,7 +3005,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2927,7 +3018,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ExecResponse) GetMessage() isExecResponse_Message {
@@ -3003,7 +3094,7 @@ type ExecExit struct {
 
 func (x *ExecExit) Reset() {
 	*x = ExecExit{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3015,7 +3106,7 @@ func (x *ExecExit) String() string {
 func (*ExecExit) ProtoMessage() {}
 
 func (x *ExecExit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3028,7 +3119,7 @@ func (x *ExecExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecExit.ProtoReflect.Descriptor instead.
 func (*ExecExit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ExecExit) GetCode() int32 {
@@ -3070,7 +3161,7 @@ type AdoptSandboxRequest struct {
 
 func (x *AdoptSandboxRequest) Reset() {
 	*x = AdoptSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3082,7 +3173,7 @@ func (x *AdoptSandboxRequest) String() string {
 func (*AdoptSandboxRequest) ProtoMessage() {}
 
 func (x *AdoptSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3095,7 +3186,7 @@ func (x *AdoptSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptSandboxRequest.ProtoReflect.Descriptor instead.
 func (*AdoptSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AdoptSandboxRequest) GetOwner() string {
@@ -3164,7 +3255,7 @@ type AdoptSandboxResponse struct {
 
 func (x *AdoptSandboxResponse) Reset() {
 	*x = AdoptSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3176,7 +3267,7 @@ func (x *AdoptSandboxResponse) String() string {
 func (*AdoptSandboxResponse) ProtoMessage() {}
 
 func (x *AdoptSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3189,7 +3280,7 @@ func (x *AdoptSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptSandboxResponse.ProtoReflect.Descriptor instead.
 func (*AdoptSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AdoptSandboxResponse) GetSandbox() *Sandbox {
@@ -3233,7 +3324,7 @@ type ReleaseSandboxRequest struct {
 
 func (x *ReleaseSandboxRequest) Reset() {
 	*x = ReleaseSandboxRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3336,7 @@ func (x *ReleaseSandboxRequest) String() string {
 func (*ReleaseSandboxRequest) ProtoMessage() {}
 
 func (x *ReleaseSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3349,7 @@ func (x *ReleaseSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSandboxRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReleaseSandboxRequest) GetOwner() string {
@@ -3284,7 +3375,7 @@ type ReleaseSandboxResponse struct {
 
 func (x *ReleaseSandboxResponse) Reset() {
 	*x = ReleaseSandboxResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3296,7 +3387,7 @@ func (x *ReleaseSandboxResponse) String() string {
 func (*ReleaseSandboxResponse) ProtoMessage() {}
 
 func (x *ReleaseSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_local_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3309,7 +3400,7 @@ func (x *ReleaseSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSandboxResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{45}
 }
 
 var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
@@ -3457,7 +3548,19 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\"<\n" +
 	"\x14RenameSandboxRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"A\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\xf4\x01\n" +
+	"\x14UpdateSandboxRequest\x12\x10\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\x12 \n" +
+	"\tnano_cpus\x18\x02 \x01(\x04H\x00R\bnanoCpus\x88\x01\x01\x12&\n" +
+	"\fmemory_bytes\x18\x03 \x01(\x04H\x01R\vmemoryBytes\x88\x01\x01\x12\x17\n" +
+	"\x04pids\x18\x04 \x01(\x04H\x02R\x04pids\x88\x01\x01\x12\x18\n" +
+	"\arestart\x18\x05 \x01(\tR\arestart\x12%\n" +
+	"\vdocker_form\x18\x06 \x01(\tB\x04ص\x18\x01R\n" +
+	"dockerFormB\f\n" +
+	"\n" +
+	"_nano_cpusB\x0f\n" +
+	"\r_memory_bytesB\a\n" +
+	"\x05_pids\"A\n" +
 	"\vTopResponse\x122\n" +
 	"\tprocesses\x18\x01 \x03(\v2\x14.swarmnet.v1.ProcessR\tprocesses\"\"\n" +
 	"\fStatsRequest\x12\x12\n" +
@@ -3558,7 +3661,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\xaa\x1a\n" +
+	"\x16ReleaseSandboxResponse2\xfb\x1a\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3579,7 +3682,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x0eRestartSandbox\x12\x1f.swarmnet.v1.StopSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
 	"\rSignalSandbox\x12!.swarmnet.v1.SignalSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12M\n" +
 	"\fPauseSandbox\x12 .swarmnet.v1.PauseSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rRenameSandbox\x12!.swarmnet.v1.RenameSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12I\n" +
+	"\rRenameSandbox\x12!.swarmnet.v1.RenameSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
+	"\rUpdateSandbox\x12!.swarmnet.v1.UpdateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12I\n" +
 	"\x05Stats\x12\x19.swarmnet.v1.StatsRequest\x1a\x1a.swarmnet.v1.StatsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12B\n" +
 	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12H\n" +
 	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12]\n" +
@@ -3621,7 +3725,7 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_local_proto_rawDescData
 }
 
-var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DiffRequest)(nil),              // 0: swarmnet.v1.DiffRequest
 	(*DoctorRequest)(nil),            // 1: swarmnet.v1.DoctorRequest
@@ -3648,176 +3752,179 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*SignalSandboxRequest)(nil),     // 22: swarmnet.v1.SignalSandboxRequest
 	(*PauseSandboxRequest)(nil),      // 23: swarmnet.v1.PauseSandboxRequest
 	(*RenameSandboxRequest)(nil),     // 24: swarmnet.v1.RenameSandboxRequest
-	(*TopResponse)(nil),              // 25: swarmnet.v1.TopResponse
-	(*StatsRequest)(nil),             // 26: swarmnet.v1.StatsRequest
-	(*StatsResponse)(nil),            // 27: swarmnet.v1.StatsResponse
-	(*SandboxStats)(nil),             // 28: swarmnet.v1.SandboxStats
-	(*Process)(nil),                  // 29: swarmnet.v1.Process
-	(*RemoveSandboxRequest)(nil),     // 30: swarmnet.v1.RemoveSandboxRequest
-	(*RemoveSandboxResponse)(nil),    // 31: swarmnet.v1.RemoveSandboxResponse
-	(*ConnectNetworkRequest)(nil),    // 32: swarmnet.v1.ConnectNetworkRequest
-	(*DisconnectNetworkRequest)(nil), // 33: swarmnet.v1.DisconnectNetworkRequest
-	(*ExecRequest)(nil),              // 34: swarmnet.v1.ExecRequest
-	(*ExecStart)(nil),                // 35: swarmnet.v1.ExecStart
-	(*PreparedExec)(nil),             // 36: swarmnet.v1.PreparedExec
-	(*ResizeExecRequest)(nil),        // 37: swarmnet.v1.ResizeExecRequest
-	(*WindowSize)(nil),               // 38: swarmnet.v1.WindowSize
-	(*ExecResponse)(nil),             // 39: swarmnet.v1.ExecResponse
-	(*ExecExit)(nil),                 // 40: swarmnet.v1.ExecExit
-	(*AdoptSandboxRequest)(nil),      // 41: swarmnet.v1.AdoptSandboxRequest
-	(*AdoptSandboxResponse)(nil),     // 42: swarmnet.v1.AdoptSandboxResponse
-	(*ReleaseSandboxRequest)(nil),    // 43: swarmnet.v1.ReleaseSandboxRequest
-	(*ReleaseSandboxResponse)(nil),   // 44: swarmnet.v1.ReleaseSandboxResponse
-	(*ClusterSpec)(nil),              // 45: swarmnet.v1.ClusterSpec
-	(Availability)(0),                // 46: swarmnet.v1.Availability
-	(Role)(0),                        // 47: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),      // 48: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 49: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),              // 50: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                  // 51: swarmnet.v1.Sandbox
-	(*NetworkAttachment)(nil),        // 52: swarmnet.v1.NetworkAttachment
-	(*Endpoint)(nil),                 // 53: swarmnet.v1.Endpoint
-	(*CreateNetworkRequest)(nil),     // 54: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 55: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 56: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 57: swarmnet.v1.EventsRequest
-	(*FileRef)(nil),                  // 58: swarmnet.v1.FileRef
-	(*WriteFilesRequest)(nil),        // 59: swarmnet.v1.WriteFilesRequest
-	(*ContainerSizesRequest)(nil),    // 60: swarmnet.v1.ContainerSizesRequest
-	(*TagImageRequest)(nil),          // 61: swarmnet.v1.TagImageRequest
-	(*SaveImagesRequest)(nil),        // 62: swarmnet.v1.SaveImagesRequest
-	(*CaptureRequest)(nil),           // 63: swarmnet.v1.CaptureRequest
-	(*Network)(nil),                  // 64: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 65: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 66: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 67: swarmnet.v1.Event
-	(*FileStat)(nil),                 // 68: swarmnet.v1.FileStat
-	(*TarChunk)(nil),                 // 69: swarmnet.v1.TarChunk
-	(*WriteFilesResponse)(nil),       // 70: swarmnet.v1.WriteFilesResponse
-	(*ContainerSizesResponse)(nil),   // 71: swarmnet.v1.ContainerSizesResponse
-	(*TagImageResponse)(nil),         // 72: swarmnet.v1.TagImageResponse
-	(*NodeDiff)(nil),                 // 73: swarmnet.v1.NodeDiff
-	(*CaptureChunk)(nil),             // 74: swarmnet.v1.CaptureChunk
+	(*UpdateSandboxRequest)(nil),     // 25: swarmnet.v1.UpdateSandboxRequest
+	(*TopResponse)(nil),              // 26: swarmnet.v1.TopResponse
+	(*StatsRequest)(nil),             // 27: swarmnet.v1.StatsRequest
+	(*StatsResponse)(nil),            // 28: swarmnet.v1.StatsResponse
+	(*SandboxStats)(nil),             // 29: swarmnet.v1.SandboxStats
+	(*Process)(nil),                  // 30: swarmnet.v1.Process
+	(*RemoveSandboxRequest)(nil),     // 31: swarmnet.v1.RemoveSandboxRequest
+	(*RemoveSandboxResponse)(nil),    // 32: swarmnet.v1.RemoveSandboxResponse
+	(*ConnectNetworkRequest)(nil),    // 33: swarmnet.v1.ConnectNetworkRequest
+	(*DisconnectNetworkRequest)(nil), // 34: swarmnet.v1.DisconnectNetworkRequest
+	(*ExecRequest)(nil),              // 35: swarmnet.v1.ExecRequest
+	(*ExecStart)(nil),                // 36: swarmnet.v1.ExecStart
+	(*PreparedExec)(nil),             // 37: swarmnet.v1.PreparedExec
+	(*ResizeExecRequest)(nil),        // 38: swarmnet.v1.ResizeExecRequest
+	(*WindowSize)(nil),               // 39: swarmnet.v1.WindowSize
+	(*ExecResponse)(nil),             // 40: swarmnet.v1.ExecResponse
+	(*ExecExit)(nil),                 // 41: swarmnet.v1.ExecExit
+	(*AdoptSandboxRequest)(nil),      // 42: swarmnet.v1.AdoptSandboxRequest
+	(*AdoptSandboxResponse)(nil),     // 43: swarmnet.v1.AdoptSandboxResponse
+	(*ReleaseSandboxRequest)(nil),    // 44: swarmnet.v1.ReleaseSandboxRequest
+	(*ReleaseSandboxResponse)(nil),   // 45: swarmnet.v1.ReleaseSandboxResponse
+	(*ClusterSpec)(nil),              // 46: swarmnet.v1.ClusterSpec
+	(Availability)(0),                // 47: swarmnet.v1.Availability
+	(Role)(0),                        // 48: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),      // 49: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 50: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),              // 51: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                  // 52: swarmnet.v1.Sandbox
+	(*NetworkAttachment)(nil),        // 53: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                 // 54: swarmnet.v1.Endpoint
+	(*CreateNetworkRequest)(nil),     // 55: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),      // 56: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                // 57: swarmnet.v1.ObjectRef
+	(*EventsRequest)(nil),            // 58: swarmnet.v1.EventsRequest
+	(*FileRef)(nil),                  // 59: swarmnet.v1.FileRef
+	(*WriteFilesRequest)(nil),        // 60: swarmnet.v1.WriteFilesRequest
+	(*ContainerSizesRequest)(nil),    // 61: swarmnet.v1.ContainerSizesRequest
+	(*TagImageRequest)(nil),          // 62: swarmnet.v1.TagImageRequest
+	(*SaveImagesRequest)(nil),        // 63: swarmnet.v1.SaveImagesRequest
+	(*CaptureRequest)(nil),           // 64: swarmnet.v1.CaptureRequest
+	(*Network)(nil),                  // 65: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 66: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 67: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 68: swarmnet.v1.Event
+	(*FileStat)(nil),                 // 69: swarmnet.v1.FileStat
+	(*TarChunk)(nil),                 // 70: swarmnet.v1.TarChunk
+	(*WriteFilesResponse)(nil),       // 71: swarmnet.v1.WriteFilesResponse
+	(*ContainerSizesResponse)(nil),   // 72: swarmnet.v1.ContainerSizesResponse
+	(*TagImageResponse)(nil),         // 73: swarmnet.v1.TagImageResponse
+	(*NodeDiff)(nil),                 // 74: swarmnet.v1.NodeDiff
+	(*CaptureChunk)(nil),             // 75: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
-	45, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	46, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
-	46, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
-	47, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
-	47, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
-	48, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
-	49, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	49, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	49, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
-	50, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	51, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
-	48, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
-	29, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
-	28, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
-	49, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
-	48, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
-	49, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	48, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	52, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	35, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
-	38, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
-	38, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
-	35, // 23: swarmnet.v1.PreparedExec.start:type_name -> swarmnet.v1.ExecStart
-	40, // 24: swarmnet.v1.PreparedExec.exit:type_name -> swarmnet.v1.ExecExit
-	38, // 25: swarmnet.v1.ResizeExecRequest.size:type_name -> swarmnet.v1.WindowSize
-	40, // 26: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	50, // 27: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	51, // 28: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
-	53, // 29: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	46, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	47, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
+	47, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
+	48, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
+	48, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
+	49, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
+	50, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	50, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	50, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
+	51, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	52, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
+	49, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
+	30, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
+	29, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
+	50, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	49, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	50, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	49, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	53, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	36, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
+	39, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
+	39, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
+	36, // 23: swarmnet.v1.PreparedExec.start:type_name -> swarmnet.v1.ExecStart
+	41, // 24: swarmnet.v1.PreparedExec.exit:type_name -> swarmnet.v1.ExecExit
+	39, // 25: swarmnet.v1.ResizeExecRequest.size:type_name -> swarmnet.v1.WindowSize
+	41, // 26: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
+	51, // 27: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	52, // 28: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
+	54, // 29: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
 	6,  // 30: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
 	8,  // 31: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
 	10, // 32: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
 	12, // 33: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
 	14, // 34: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	54, // 35: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	55, // 36: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	56, // 37: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	56, // 38: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	55, // 35: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	56, // 36: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	57, // 37: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	57, // 38: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
 	18, // 39: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
 	19, // 40: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	56, // 41: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	56, // 42: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	57, // 41: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	57, // 42: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
 	21, // 43: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
 	21, // 44: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
 	22, // 45: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
 	23, // 46: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
 	24, // 47: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	26, // 48: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	56, // 49: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	34, // 50: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	30, // 51: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	41, // 52: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	43, // 53: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	56, // 54: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	32, // 55: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	33, // 56: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	34, // 57: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	35, // 58: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
-	56, // 59: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
-	37, // 60: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
-	57, // 61: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	16, // 62: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	58, // 63: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
-	58, // 64: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
-	59, // 65: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
-	60, // 66: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
-	61, // 67: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
-	62, // 68: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
-	1,  // 69: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 70: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 71: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	63, // 72: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
-	7,  // 73: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 74: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 75: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 76: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 77: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	64, // 78: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	65, // 79: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	64, // 80: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	66, // 81: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	51, // 82: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	20, // 83: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	51, // 84: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	51, // 85: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	51, // 86: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	51, // 87: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	51, // 88: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	51, // 89: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
-	51, // 90: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	27, // 91: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	25, // 92: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	39, // 93: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	31, // 94: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	42, // 95: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	44, // 96: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	51, // 97: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	51, // 98: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	51, // 99: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	39, // 100: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	36, // 101: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
-	36, // 102: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
-	36, // 103: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
-	67, // 104: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 105: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	68, // 106: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
-	69, // 107: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
-	70, // 108: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
-	71, // 109: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
-	72, // 110: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
-	69, // 111: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
-	2,  // 112: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	73, // 113: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 114: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	74, // 115: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
-	73, // [73:116] is the sub-list for method output_type
-	30, // [30:73] is the sub-list for method input_type
+	25, // 48: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
+	27, // 49: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	57, // 50: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	35, // 51: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	31, // 52: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	42, // 53: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	44, // 54: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	57, // 55: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	33, // 56: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	34, // 57: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	35, // 58: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	36, // 59: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
+	57, // 60: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
+	38, // 61: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
+	58, // 62: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 63: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	59, // 64: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
+	59, // 65: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
+	60, // 66: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
+	61, // 67: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
+	62, // 68: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
+	63, // 69: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
+	1,  // 70: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 71: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 72: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	64, // 73: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
+	7,  // 74: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 75: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 76: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 77: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 78: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	65, // 79: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	66, // 80: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	65, // 81: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	67, // 82: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	52, // 83: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	20, // 84: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	52, // 85: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 86: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 87: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 88: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 89: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 90: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 91: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 92: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
+	28, // 93: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	26, // 94: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	40, // 95: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	32, // 96: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	43, // 97: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	45, // 98: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	52, // 99: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 100: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	52, // 101: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	40, // 102: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	37, // 103: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 104: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 105: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	68, // 106: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 107: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	69, // 108: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
+	70, // 109: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
+	71, // 110: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
+	72, // 111: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
+	73, // 112: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
+	70, // 113: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
+	2,  // 114: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	74, // 115: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 116: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	75, // 117: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
+	74, // [74:118] is the sub-list for method output_type
+	30, // [30:74] is the sub-list for method input_type
 	30, // [30:30] is the sub-list for extension type_name
 	30, // [30:30] is the sub-list for extension extendee
 	0,  // [0:30] is the sub-list for field type_name
@@ -3833,14 +3940,15 @@ func file_swarmnet_v1_local_proto_init() {
 	file_swarmnet_v1_control_proto_init()
 	file_swarmnet_v1_files_proto_init()
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_local_proto_msgTypes[34].OneofWrappers = []any{
+	file_swarmnet_v1_local_proto_msgTypes[25].OneofWrappers = []any{}
+	file_swarmnet_v1_local_proto_msgTypes[35].OneofWrappers = []any{
 		(*ExecRequest_Start)(nil),
 		(*ExecRequest_Stdin)(nil),
 		(*ExecRequest_CloseStdin)(nil),
 		(*ExecRequest_Resize)(nil),
 		(*ExecRequest_Signal)(nil),
 	}
-	file_swarmnet_v1_local_proto_msgTypes[39].OneofWrappers = []any{
+	file_swarmnet_v1_local_proto_msgTypes[40].OneofWrappers = []any{
 		(*ExecResponse_Stdout)(nil),
 		(*ExecResponse_Stderr)(nil),
 		(*ExecResponse_Exit)(nil),
@@ -3851,7 +3959,7 @@ func file_swarmnet_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_local_proto_rawDesc), len(file_swarmnet_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   45,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -37,6 +37,7 @@ const (
 	Local_SignalSandbox_FullMethodName     = "/swarmnet.v1.Local/SignalSandbox"
 	Local_PauseSandbox_FullMethodName      = "/swarmnet.v1.Local/PauseSandbox"
 	Local_RenameSandbox_FullMethodName     = "/swarmnet.v1.Local/RenameSandbox"
+	Local_UpdateSandbox_FullMethodName     = "/swarmnet.v1.Local/UpdateSandbox"
 	Local_Stats_FullMethodName             = "/swarmnet.v1.Local/Stats"
 	Local_Top_FullMethodName               = "/swarmnet.v1.Local/Top"
 	Local_Attach_FullMethodName            = "/swarmnet.v1.Local/Attach"
@@ -118,6 +119,9 @@ type LocalClient interface {
 	PauseSandbox(ctx context.Context, in *PauseSandboxRequest, opts ...grpc.CallOption) (*Sandbox, error)
 	// RenameSandbox renames a sandbox. This is not possible while it is on a network of the cluster.
 	RenameSandbox(ctx context.Context, in *RenameSandboxRequest, opts ...grpc.CallOption) (*Sandbox, error)
+	// UpdateSandbox changes the limits or the restart policy of a sandbox, but not of a task. A running process gets the
+	// limits at once. If the kernel refuses them, the code is FAILED_PRECONDITION.
+	UpdateSandbox(ctx context.Context, in *UpdateSandboxRequest, opts ...grpc.CallOption) (*Sandbox, error)
 	// Stats returns the consumption of running sandboxes and tasks.
 	Stats(ctx context.Context, in *StatsRequest, opts ...grpc.CallOption) (*StatsResponse, error)
 	// Top returns the processes of a running sandbox.
@@ -362,6 +366,16 @@ func (c *localClient) RenameSandbox(ctx context.Context, in *RenameSandboxReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Sandbox)
 	err := c.cc.Invoke(ctx, Local_RenameSandbox_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *localClient) UpdateSandbox(ctx context.Context, in *UpdateSandboxRequest, opts ...grpc.CallOption) (*Sandbox, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Sandbox)
+	err := c.cc.Invoke(ctx, Local_UpdateSandbox_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -735,6 +749,9 @@ type LocalServer interface {
 	PauseSandbox(context.Context, *PauseSandboxRequest) (*Sandbox, error)
 	// RenameSandbox renames a sandbox. This is not possible while it is on a network of the cluster.
 	RenameSandbox(context.Context, *RenameSandboxRequest) (*Sandbox, error)
+	// UpdateSandbox changes the limits or the restart policy of a sandbox, but not of a task. A running process gets the
+	// limits at once. If the kernel refuses them, the code is FAILED_PRECONDITION.
+	UpdateSandbox(context.Context, *UpdateSandboxRequest) (*Sandbox, error)
 	// Stats returns the consumption of running sandboxes and tasks.
 	Stats(context.Context, *StatsRequest) (*StatsResponse, error)
 	// Top returns the processes of a running sandbox.
@@ -858,6 +875,9 @@ func (UnimplementedLocalServer) PauseSandbox(context.Context, *PauseSandboxReque
 }
 func (UnimplementedLocalServer) RenameSandbox(context.Context, *RenameSandboxRequest) (*Sandbox, error) {
 	return nil, status.Error(codes.Unimplemented, "method RenameSandbox not implemented")
+}
+func (UnimplementedLocalServer) UpdateSandbox(context.Context, *UpdateSandboxRequest) (*Sandbox, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateSandbox not implemented")
 }
 func (UnimplementedLocalServer) Stats(context.Context, *StatsRequest) (*StatsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Stats not implemented")
@@ -1275,6 +1295,24 @@ func _Local_RenameSandbox_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(LocalServer).RenameSandbox(ctx, req.(*RenameSandboxRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Local_UpdateSandbox_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateSandboxRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).UpdateSandbox(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_UpdateSandbox_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).UpdateSandbox(ctx, req.(*UpdateSandboxRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1732,6 +1770,10 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RenameSandbox",
 			Handler:    _Local_RenameSandbox_Handler,
+		},
+		{
+			MethodName: "UpdateSandbox",
+			Handler:    _Local_UpdateSandbox_Handler,
 		},
 		{
 			MethodName: "Stats",

@@ -1,0 +1,44 @@
+package process
+
+import (
+	"path/filepath"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/cgroup"
+)
+
+// SetLimits changes the limits of a workload, if it runs. Its next run gets the limits of its own spec.
+func (e *Executor) SetLimits(id swarmnet.TaskID, limits swarmnet.Limits) error {
+	e.specMu.Lock()
+	defer e.specMu.Unlock()
+	st := e.Status(id)
+	if st.Phase != executor.Running {
+		return nil
+	}
+	path := filepath.Join(e.dir(id), specFile)
+	var spec shimSpec
+	if err := readJSON(path, &spec); err != nil || spec.Confinement.Limits == limits {
+		return err
+	}
+	group := spec.Confinement.Cgroup
+	if spec.Container != nil && len(group) == 0 { // runc has made it
+		group = cgroup.OfTask(st.PID, string(id))
+	} else if _, err := e.cfg.Policy.Cgroup.Task(id, limits); err != nil {
+		return err
+	}
+	old := spec.Confinement.Limits
+	if err := group.Change(old, limits); err != nil {
+		if spec.Container != nil && len(cgroup.OfTask(st.PID, string(id))) == 0 {
+			return nil // it has just exited
+		}
+		return err
+	}
+	spec.Confinement.Limits = limits // for restoreLimits
+	err := writeJSON(path, spec, atomicfile.NoSync)
+	if err != nil {
+		_ = group.Change(limits, old)
+	}
+	return err
+}

@@ -1,0 +1,111 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func (s *localServer) UpdateSandbox(ctx context.Context, req *pb.UpdateSandboxRequest) (*pb.Sandbox, error) {
+	if err := s.notAdopted(req.GetRef()); err != nil {
+		return nil, err
+	}
+	if task, a, _ := s.task(ctx, req.GetRef()); a != nil {
+		return nil, status.Errorf(codes.FailedPrecondition,
+			"%s is a task of service %s: use `swarmnet service update %[2]s`", task.Spec.Name, taskOf(task))
+	}
+	a, err := s.d.awaitAgent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	sb, err := s.update(ctx, a, req)
+	if err != nil {
+		return nil, err
+	}
+	s.d.local.Tell(local.Event{
+		Kind: "sandbox", Action: "update", ID: string(sb.ID), Name: sb.Spec.Name, Actor: "local", Sandbox: &sb.Sandbox,
+	})
+	if cmp.Or(req.NanoCpus, req.MemoryBytes, req.Pids) != nil {
+		if err := s.limitAfterStart(ctx, a, sb); err != nil {
+			return nil, status.Errorf(codes.FailedPrecondition,
+				"the limits of %s were saved, but may only apply from its next start: %v", sb.Spec.Name, err)
+		}
+	}
+	return s.get(ctx, string(sb.ID))
+}
+
+// update changes the kernel before the state, so that limits which the kernel refuses are not stored.
+func (s *localServer) update(ctx context.Context, a *agent.Agent, req *pb.UpdateSandboxRequest) (local.Sandbox, error) {
+	s.d.updateLock.Lock()
+	defer s.d.updateLock.Unlock()
+	was, err := s.d.local.Read().Sandbox(req.GetRef())
+	if err != nil {
+		return was, refusal(err)
+	}
+	spec, err := updatedSpec(was.Spec, req)
+	if err != nil {
+		return was, badRequest(err)
+	}
+	var sb local.Sandbox
+	store := func(st local.State) (next local.State, err error) {
+		next, sb, err = st.Update(string(was.ID), spec, time.Now())
+		return next, err
+	}
+	if _, err := store(s.d.local.Read()); err != nil {
+		return was, refusal(err)
+	}
+	if err := a.SetLimits(was.ID, spec.Task.Resources.Limits); err != nil {
+		return was, status.Errorf(codes.FailedPrecondition, "cannot update %s: %v", was.Spec.Name, err)
+	}
+	if _, err := s.step(ctx, store); err != nil {
+		_ = a.SetLimits(was.ID, was.Spec.Task.Resources.Limits) // the first error matters more
+		return was, refusal(err)
+	}
+	return sb, nil
+}
+
+func updatedSpec(old swarmnet.SandboxSpec, req *pb.UpdateSandboxRequest) (spec swarmnet.SandboxSpec, err error) {
+	spec = old
+	limits := &spec.Task.Resources.Limits
+	limits.NanoCPUs = *cmp.Or(req.NanoCpus, &limits.NanoCPUs)
+	limits.MemoryBytes = *cmp.Or(req.MemoryBytes, &limits.MemoryBytes)
+	limits.Pids = *cmp.Or(req.Pids, &limits.Pids)
+	if req.GetRestart() != "" {
+		spec.Task.Restart, spec.StartWithDaemon, err = parse.Restart(req.GetRestart())
+		spec.Task.Restart.Delay = old.Task.Restart.Delay
+	}
+	spec.DockerForm = dockerspec.UpdatedForm(old, spec, req.GetDockerForm())
+	return spec, err
+}
+
+// limitAfterStart sets the limits of a process that was starting during an update, and may have got the old ones.
+func (s *localServer) limitAfterStart(ctx context.Context, a *agent.Agent, sb local.Sandbox) error {
+	if time.Until(sb.NotBefore) > time.Second {
+		return nil // its next start has not begun
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), applyTimeout)
+	defer cancel()
+	err := s.await(ctx, sb.ID, func(now local.Sandbox) bool {
+		return now.State == swarmnet.SandboxRunning || now.Run != sb.Run || !now.Active()
+	})
+	if err != nil {
+		return err
+	}
+	s.d.updateLock.Lock()
+	defer s.d.updateLock.Unlock()
+	now, exists := s.d.local.Read().Sandboxes[sb.ID]
+	if !exists {
+		return nil
+	}
+	return a.SetLimits(sb.ID, now.Spec.Task.Resources.Limits)
+}

@@ -1,0 +1,126 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// MountSource is a container whose volumes and bind mounts another one gets, as with --volumes-from.
+type MountSource struct {
+	Ref      string
+	ReadOnly bool
+}
+
+// ParseMountSource parses NAME[:ro|rw]. Like a volume's mode, it may also have z or Z, which are ignored.
+func ParseMountSource(text string) (MountSource, error) {
+	name, mode, hasMode := strings.Cut(text, ":")
+	words := strings.Split(mode, ",")
+	access := strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "z" || w == "Z" }), ",")
+	source := MountSource{Ref: strings.TrimPrefix(name, "/"), ReadOnly: access == "ro"}
+	emptyMode := hasMode && mode == ""
+	if source.Ref == "" || emptyMode || !slices.Contains([]string{"", "ro", "rw"}, access) {
+		return MountSource{}, fmt.Errorf("%q: expected NAME, NAME:ro or NAME:rw", text)
+	}
+	return source, nil
+}
+
+// InheritMounts returns the mounts of a new container, together with those of containers on its node. For one target,
+// a later source replaces an earlier one. The container's own mount wins over both, unless it is an anonymous volume.
+func (c Client) InheritMounts(ctx context.Context, own []swarmnet.Mount, from []MountSource) ([]swarmnet.Mount, error) {
+	if len(from) == 0 {
+		return own, nil
+	}
+	conn, err := c.nodeConn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := slices.Clone(own)
+	for _, source := range slices.Backward(from) {
+		mounts, err := mountsOf(ctx, conn, source.Ref)
+		if err == nil {
+			all, err = inherit(all, mounts, source.ReadOnly)
+		}
+		if err != nil {
+			return nil, status.Errorf(status.Code(err), "cannot use the volumes of %s: %s", source.Ref, Message(err))
+		}
+	}
+	return all, nil
+}
+
+// inherit adds mounts to all, where it has none or an anonymous volume.
+func inherit(all, mounts []swarmnet.Mount, readOnly bool) ([]swarmnet.Mount, error) {
+	for _, m := range mounts {
+		i := mountAt(all, m.Target)
+		m.ReadOnly = m.ReadOnly || readOnly
+		m.NoCopy = m.Type == swarmnet.MountVolume // only the source's image fills it
+		switch {
+		case m.Type == swarmnet.MountTmpfs:
+		case i < 0 && m.Unnamed():
+			return nil, status.Errorf(codes.InvalidArgument,
+				"its volume on %s has no name, so it cannot be shared: mount the others by their names", m.Target)
+		case i < 0:
+			all = append(all, m)
+		case all[i].Unnamed() && !m.Unnamed():
+			all[i] = m
+		}
+	}
+	return all, nil
+}
+
+func mountAt(mounts []swarmnet.Mount, target string) int {
+	return slices.IndexFunc(mounts, func(m swarmnet.Mount) bool { return m.Target == target })
+}
+
+// mountsOf returns the mounts of a sandbox or task, after its image has filled its volumes.
+func mountsOf(ctx context.Context, conn grpc.ClientConnInterface, ref string) ([]swarmnet.Mount, error) {
+	local := pb.NewLocalClient(conn)
+	m, err := local.GetSandbox(ctx, &pb.ObjectRef{Ref: ref})
+	if err != nil {
+		return nil, err
+	}
+	s, err := SandboxFrom(m)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Adoption != nil:
+		return nil, status.Error(codes.InvalidArgument, "it is a container of another engine")
+	case s.Spec.Task.Container == nil:
+	case s.Service != "":
+		return withImageVolumes(ctx, pb.NewImagesClient(conn), s.Spec.Task)
+	case s.Started.IsZero(): // a data container never starts, but any access to its files fills its volumes
+		_, err = local.StatFile(ctx, &pb.FileRef{Ref: string(s.ID), Path: "/"})
+	}
+	return s.Spec.Task.Mounts, err
+}
+
+// withImageVolumes returns the mounts of a service's task. Unlike those of a sandbox, they lack its image's volumes.
+func withImageVolumes(ctx context.Context, api pb.ImagesClient, t swarmnet.TaskSpec) ([]swarmnet.Mount, error) {
+	ref, err := swarmnet.ParseImage(t.Image())
+	if err != nil {
+		return nil, err
+	}
+	list, err := api.ListImages(ctx, &pb.ListImagesRequest{})
+	for _, im := range list.GetImages() {
+		tag, _ := swarmnet.ParseImage(im.GetRepository() + ":" + im.GetTag()) // it may have none
+		if ref.Key() != im.GetDigest() && ref.Key() != tag.Key() {
+			continue
+		}
+		for _, target := range im.GetConfig().GetVolumes() {
+			m := swarmnet.Mount{Type: swarmnet.MountVolume, Target: path.Join("/", target)}
+			if mountAt(t.Mounts, m.Target) < 0 {
+				t.Mounts = append(t.Mounts, m)
+			}
+		}
+	}
+	return t.Mounts, err
+}
