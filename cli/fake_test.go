@@ -228,6 +228,11 @@ func (f *fake) RenameSandbox(_ context.Context, r *pb.RenameSandboxRequest) (*pb
 	return &pb.Sandbox{}, nil
 }
 
+func (f *fake) UpdateSandbox(_ context.Context, r *pb.UpdateSandboxRequest) (*pb.Sandbox, error) {
+	f.note("UpdateSandbox", r)
+	return &pb.Sandbox{}, nil
+}
+
 func (f *fake) Top(context.Context, *pb.ObjectRef) (*pb.TopResponse, error) {
 	return &pb.TopResponse{Processes: []*pb.Process{
 		{Pid: 100, Parent: 90, User: "root", Started: timestamppb.New(noon.Add(-time.Hour)), Cpu: durationpb.New(65 * time.Second), Memory: 3 << 20, Command: "sleep 100000"},

@@ -130,7 +130,7 @@ func (a *app) sandboxCmds() builders {
 		"attach": a.attachCmd, "exec": a.execCmd, "kill": a.killCmd, "logs": a.logsCmd, "port": a.portCmd,
 		"prune": a.pruneCmd, "ps": a.psCmd, "rename": a.renameCmd, "restart": a.restartCmd, "rm": a.rmCmd,
 		"run": a.runCmd, "start": a.startCmd, "stats": a.statsCmd, "stop": a.stopCmd, "top": a.topCmd,
-		"wait": a.waitCmd, "cp": a.cpCmd,
+		"wait": a.waitCmd, "cp": a.cpCmd, "update": a.sandboxUpdateCmd,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/internal/ownlabels"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -31,6 +32,7 @@ type runFlags struct {
 	table          *specflags.Flags
 	detach, remove bool
 	cidFile        string
+	volumesFrom    []string
 }
 
 func (a *app) runCmd() *cobra.Command {
@@ -80,6 +82,7 @@ Docker's older names --net, --net-alias and --dns-opt stand for --network, --net
 	}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
 	f.add(cmd)
+	a.mustCompleteFlag(cmd, "volumes-from", a.completeSandboxes(0, nil))
 	f.table = specflags.Add(cmd, specflags.Run, a.lookups())
 	ownUsage(cmd)
 	helpByBareH(cmd)
@@ -92,6 +95,8 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl.BoolVarP(&f.detach, "detach", "d", false, "run in the background and print the ID")
 	fl.BoolVar(&f.remove, "rm", false, "remove the sandbox when it exits")
 	fl.StringVar(&f.cidFile, "cidfile", "", "new file to write the sandbox's id to")
+	fl.StringArrayVar(&f.volumesFrom, "volumes-from", nil,
+		"mount the volumes and bind mounts of a container on this node, as `NAME[:ro]`")
 }
 
 // olderFlags maps older names of docker run's flags to the current ones.
@@ -126,6 +131,14 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	}
 	if in.Stdin && in.TTY && !f.detach && !isTerminal(a.stdin) {
 		return usagef("-t with -i needs a terminal, and standard input is not one: omit -t")
+	}
+	sources, err := ordered.Convert(f.volumesFrom, ops.ParseMountSource)
+	if err != nil {
+		return usagef("--volumes-from %v", err)
+	}
+	spec.Task.Mounts, err = a.ops().InheritMounts(ctx, spec.Task.Mounts, sources)
+	if err != nil {
+		return err
 	}
 	if c := spec.Task.Container; c != nil {
 		image, err := a.pull(ctx, a.stderr, c.Image, c.Pull)
