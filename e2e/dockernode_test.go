@@ -114,6 +114,7 @@ func (d dockerNode) readOnly() {
 	const state = "docker inspect c; docker ps -aq; docker images -q; docker volume ls -q"
 	before := d.tells(state)
 	for _, line := range []string{
+		"update -m 64m c",
 		"create $I", "start c", "stop c", "restart c", "kill c", "rename c d", "rm -f c", "exec c true",
 		"network disconnect bridge c", "network connect none c", "pull $I", "rmi $I", "image prune -af",
 		"load </bin/busybox", "volume create v", "volume rm share",

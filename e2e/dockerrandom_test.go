@@ -123,7 +123,7 @@ func (w *twins) do(kind, name, verb, body string) {
 		own := strings.ReplaceAll(body, "10.7N", fmt.Sprint("10.7", i)) // both have their subnets on one host
 		labtest.Eventually(w.t, "a current version", func() error {     // Swarm changes it when it allocates
 			version := ""
-			if verb == "update" {
+			if verb == "update" && kind == "services" {
 				_, read := e.send("GET", object, "")
 				version = "&version=0" + regexp.MustCompile(`"Index":(\d+)|$`).FindStringSubmatch(read)[1]
 			}
@@ -181,8 +181,17 @@ func (w *twins) some(fixed string, optional ...string) string {
 	return "{" + fixed + "}"
 }
 
-func (w *twins) container() string {
-	host := w.some(`"Dns":["192.0.2.254"]`, `"Binds":["`+w.one("vol1", "vol2")+`:/v`+w.one("", ":ro")+`"]`,
+func (w *twins) update() string {
+	return w.some(`"RestartPolicy":{"Name":"`+w.one("", "no", "unless-stopped", "on-failure")+`"}`,
+		`"Memory":`+w.one("67108864", "134217728")+`,"MemorySwap":`+w.one("-1", "134217728", "268435456"),
+		`"CpuQuota":`+w.one("-1", "50000"), `"CpuPeriod":`+w.one("50000", "200000"), `"CpuShares":512`,
+		`"PidsLimit":`+w.one("0", "50", "99"))
+}
+
+// container returns the settings of a new container. Its HostConfig has the given fields, and random ones.
+func (w *twins) container(fields ...string) string {
+	host := w.some(strings.Join(append(fields, `"Dns":["192.0.2.254"]`), ","), `"NetworkMode":"bridge"`,
+		`"Binds":["`+w.one("vol1", "vol2")+`:/v`+w.one("", ":ro")+`"]`,
 		`"Mounts":[{"Type":"volume","Source":"vol2","Target":"/m"}]`, `"Tmpfs":{"/t":"size=1m"}`,
 		`"CapAdd":["NET_ADMIN"]`, `"CapDrop":["chown"]`, `"ReadonlyRootfs":true`, `"ExtraHosts":["db:192.0.2.9"]`,
 		`"RestartPolicy":{"Name":"`+w.one("no", "unless-stopped", "on-failure")+`"}`, `"ShmSize":1048576`,
@@ -213,7 +222,7 @@ func (w *twins) service(name string) string {
 
 func (w *twins) step() {
 	box, volume, network := w.one("box1", "box2"), w.one("vol1", "vol2"), w.one("net1", "net2")
-	switch service := w.one("web", "old"); w.random.IntN(14) {
+	switch service := w.one("web", "old"); w.random.IntN(16) {
 	case 0, 1:
 		w.do("containers", box, "create", w.container())
 	case 2, 3:
@@ -225,12 +234,21 @@ func (w *twins) step() {
 	case 7, 8:
 		subnet := fmt.Sprintf(`"IPAM":{"Config":[{"Subnet":"10.7N.%s.0/24","Gateway":"10.7N.%[1]s.1"}]}`, network[3:])
 		w.do("networks", network, w.one("create", "create", "rm"),
-			w.some(`"CheckDuplicate":true,"Name":"`+network+`",`+subnet, `"Labels":{"a":"b"}`, `"Internal":true`))
+			w.some(`"CheckDuplicate":true,"Name":"`+network+`",`+subnet, `"Labels":{"a":"b"}`, `"Internal":true`,
+				`"Attachable":true`))
 	case 9, 10:
 		// For a stopped container, Docker checks nothing until its start.
 		if _, state := w.engines[0].send("GET", "/containers/"+box+"/json", ""); !strings.Contains(state, `"Pid":0`) {
 			w.visit(network, box)
 		}
+	case 11:
+		w.do("containers", box, "update", w.update())
+	case 12:
+		if status, _ := w.engines[0].send("GET", "/containers/"+box+"/json", ""); status != 200 {
+			return // Docker would send a destroy event for the container that it refuses
+		}
+		w.do("containers", "heir", "create", w.container(`"VolumesFrom":["`+box+w.one("", ":ro", ":rw")+`"]`))
+		w.do("containers", "heir", "rm", "")
 	default:
 		w.do("services", service, w.one("create", "create", "update?", "update?", "update?", "rm"), w.service(service))
 	}

@@ -225,6 +225,19 @@ func TestContainersAnswerPortainer(t *testing.T) {
 	worker.gets(204, "DELETE /volumes/early")
 	console("cd /var/lib/docker/volumes; echo : *", ": late")
 
+	// The attach console.
+	manager.gets(201, `POST /services/create {"Name":"shell","TaskTemplate":{"ContainerSpec":{"Image":"`+whoamiImage+
+		`","Args":["sh"],"TTY":true,"OpenStdin":true,"StopSignal":"SIGKILL","DNSConfig":{"Nameservers":["192.0.2.254"]},
+		"Mounts":[{"Type":"volume","Target":"/v"}]},"Placement":{"Constraints":["node.role == worker"]}}}`)
+	shell := worker.awaitContainersOf("shell", "running", 1)[0].ID
+	worker.attachLikePortainer(shell)
+
+	// Tasks have the limits of their service, and share only mounts with a source.
+	worker.gets(409, "POST /containers/"+id+`/update {"PidsLimit":9}`, "service update p_agent")
+	const heir = `POST /containers/create {"Image":"` + whoamiImage + `","HostConfig":{"VolumesFrom":[%q]}}`
+	worker.gets(201, fmt.Sprintf(heir, id))
+	worker.gets(400, fmt.Sprintf(heir, shell), "its volume on /v has no name")
+
 	for _, button := range []string{"stop", "restart"} {
 		worker.gets(204, "POST /containers/"+id+"/"+button)
 		worker.gets(200, "GET /containers/"+id+"/json", `"Status":"exited"`)
