@@ -13,6 +13,7 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/imagearchive"
 )
 
 var app = swarmnet.ImageRef{Registry: "docker.io", Path: "library/app", Tag: "1"}
@@ -81,12 +82,13 @@ func TestTwoPlatformsBecomeOneIndex(t *testing.T) {
 	data, err := os.ReadFile(file)
 	must(t, err)
 	dir := blobDir(t.TempDir())
-	files, err := dir.extract(bytes.NewReader(data))
+	read, err := imagearchive.Read(bytes.NewReader(data), dir)
 	must(t, err)
-	var top, index oci.Index
-	must(t, dir.decode(files[oci.ImageIndexFile], &top))
-	must(t, dir.decode(top.Manifests[0], &index))
-	if len(top.Manifests) != 1 || top.Manifests[0].Digest.String() != digests[app.Full()] || len(index.Manifests) != 2 {
+	top, err := read.Names()
+	must(t, err)
+	var index oci.Index
+	must(t, dir.decode(top[0].Root, &index))
+	if len(top) != 1 || top[0].Root.Digest.String() != digests[app.Full()] || len(index.Manifests) != 2 {
 		t.Fatalf("%v does not lead to two platforms: %+v, %+v", digests, top, index)
 	}
 	for _, d := range index.Manifests {
