@@ -9,7 +9,7 @@ import (
 )
 
 func (a *app) imageCmd() *cobra.Command {
-	cmd := group(&cobra.Command{Use: "image", Short: "Manage the images on this node",
+	cmd := group(&cobra.Command{Use: "image", Short: "Manage images",
 		Long: `Manage the images on this node. containerd keeps them in its namespace "swarmnet", apart from
 Docker's. As in Docker, "images", "pull", "load", "save", "tag" and "rmi" work without the noun.`,
 		Example: "  swarmnet image ls\n  docker save shop:1 | swarmnet image load",

@@ -29,7 +29,8 @@ refers to the image that was last pulled or loaded with it; earlier ones show <n
 repository or one of its tags, and may contain the wildcards * and ?.
 
 With --cluster, or with --host and without --node, it lists each version once, with the nodes that
-have it. A warning names the nodes that do not answer.`,
+have it. A loaded tag then stands only beside the image that it means. A warning names the nodes
+that do not answer.`,
 		example: "  swarmnet image ls\n  swarmnet image ls 'shop*'\n  swarmnet image ls -q --filter dangling=true",
 		columnsByFlags: func() []column[row] {
 			all := []column[row]{

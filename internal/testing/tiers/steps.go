@@ -28,6 +28,7 @@ var (
 	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/docgen internal/keeper
 		*/reset.go */shutdown.go daemon/notify.go`}
 	executors = area{"executors", "agent/executor internal/cptar internal/imagearchive tools/containerd"}
+	images    = area{"images", "imagetag.go */*image*.go internal/imagetags internal/ops/*image*.go"}
 	volumes   = area{"volumes", `volume.go slot.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
 		manager/state/*slot*.go manager/internal/homes internal/inventory internal/volumetar agent/lease.go
 		agent/internal/resume agent/runner agent/task internal/untar internal/writers internal/binds internal/hostpath
@@ -43,7 +44,7 @@ var steps = []step{
 	{target: "e2e-slow", areas: []area{anyCode}},
 	{target: "test-seeds", areas: []area{anyCode}},
 	{target: "planted", areas: []area{anyCode}}, // it takes only the bugs of changed packages
-	{target: "e2e-databases", areas: []area{volumes, planners, executors, engines}, tier: slowContainers},
+	{target: "e2e-databases", areas: []area{volumes, planners, executors, images, engines}, tier: slowContainers},
 	{target: "e2e-containerd2", areas: []area{executors}, tier: containerd2},
 	{target: "test-oracles", areas: []area{reader}},
 	{target: "test-race-full", areas: []area{kernelCode, transports}},
