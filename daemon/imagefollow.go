@@ -114,7 +114,7 @@ func (d *daemon) compareWithRegistry(ctx context.Context, ref swarmnet.ImageRef,
 	if len(tag.Loads) == 0 || !facts.NeedsRegistry() || imagetags.NeverAnswered(tag) {
 		return tag
 	}
-	answer := d.askRegistry(ctx, ref).Answer()
+	answer := askRegistry(ctx, d.containers.Registries.Optional(), ref).Answer()
 	if mgr, err := d.manager(); err == nil && imagetags.IsNews(tag, answer) && !tag.RegistryAssumed {
 		req := &pb.ReportTagRequest{Name: tag.Name, Version: tag.Meta.Updated, Registry: answer}
 		_, _ = mgr.ImageTagsServer().ReportTag(ctx, req) // the next deploy reports it again

@@ -2,7 +2,9 @@ package daemon
 
 import (
 	"context"
+	"slices"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -52,10 +54,10 @@ func callTags[Q, A any](ctx context.Context, m *member, own func(pb.ImageTagsSer
 	return remote(pb.NewImageTagsClient(conn), ctx, req)
 }
 
-func (d *daemon) askRegistry(ctx context.Context, ref swarmnet.ImageRef) imagetags.Registry {
+func askRegistry(ctx context.Context, r containerd.Registries, ref swarmnet.ImageRef) imagetags.Registry {
 	ctx, cancel := context.WithTimeout(ctx, imagetags.RegistryTimeout)
 	defer cancel()
-	digest, err := d.containers.Registries.Resolve(ctx, ref)
+	digest, err := r.Resolve(ctx, ref)
 	return imagetags.Registry{Digest: digest, Err: err}
 }
 
@@ -74,7 +76,8 @@ func (d *daemon) announceLoad(ctx context.Context, image swarmnet.ImageRef) (war
 	}
 	_, err = mgr.ImageTagsServer().RecordTag(ctx, &pb.RecordTagRequest{
 		Name: tag.String(), Digest: image.Digest, Nodes: []string{"self"},
-		Platforms: d.containers.Platforms(ctx, image, swarmnet.PullNever), Registry: d.askRegistry(ctx, tag).Answer(),
+		Platforms: d.containers.Platforms(ctx, image, swarmnet.PullNever),
+		Registry:  askRegistry(ctx, d.containers.Registries, tag).Answer(),
 	})
 	if err != nil {
 		return "", imagetags.NotRecorded(tag, err)
@@ -98,17 +101,18 @@ func (d *daemon) unusedWarning(ctx context.Context, image swarmnet.ImageRef) str
 
 // announceLoads is announceLoad for the images of an archive.
 func (d *daemon) announceLoads(ctx context.Context, loaded []containerd.Image) (*pb.ImageList, error) {
-	list := &pb.ImageList{Images: imagesToProto(loaded...)}
-	for _, im := range loaded {
-		warning, err := d.announceLoad(ctx, im.Ref)
-		if err != nil {
-			return nil, err
-		}
-		if warning != "" {
-			list.Warnings = append(list.Warnings, warning)
-		}
+	warnings := make([]string, len(loaded))
+	var g errgroup.Group
+	g.SetLimit(imagetags.RecordsAtOnce)
+	for i, im := range loaded {
+		g.Go(func() (err error) {
+			warnings[i], err = d.announceLoad(ctx, im.Ref)
+			return err
+		})
 	}
-	return list, nil
+	err := g.Wait()
+	warnings = slices.DeleteFunc(warnings, func(line string) bool { return line == "" })
+	return &pb.ImageList{Images: imagesToProto(loaded...), Warnings: warnings}, err
 }
 
 // releaseTag tells the managers that a user has removed or replaced the image of a tag on this node.

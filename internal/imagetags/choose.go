@@ -17,6 +17,9 @@ import (
 // RegistryTimeout limits a question to a registry about a tag that has a loaded image.
 const RegistryTimeout = 8 * time.Second
 
+// RecordsAtOnce is the number of an archive's tags that wait for their registries together.
+const RecordsAtOnce = 16
+
 // Registry is the result of a question to a registry. The zero value means that it was not asked.
 type Registry struct {
 	Digest    string

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/imagetags"
 	"github.com/swarmnet/swarmnet/internal/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -91,21 +94,28 @@ func (c Client) LoadImages(ctx context.Context, r io.Reader, o LoadOptions) ([]L
 
 // record makes the images the meaning of their tags, if the client has a manager.
 func (p *loadPlan) record(ctx context.Context, loaded []LoadedImage) error {
-	recorded := true
+	var unrecorded atomic.Bool
+	var g errgroup.Group
+	g.SetLimit(imagetags.RecordsAtOnce)
 	for _, im := range loaded {
 		if im.Ref.Tag == "" || len(im.Nodes) == 0 {
 			continue
 		}
-		var err error
-		recorded, err = p.client.RecordTag(ctx, &pb.RecordTagRequest{
-			Name: im.Ref.Short(), Digest: im.Ref.Digest, Platforms: im.Platforms,
-			Nodes: ordered.Map(im.Nodes, func(id swarmnet.NodeID) string { return string(id) }),
-		})
-		if err != nil {
+		g.Go(func() error {
+			recorded, err := p.client.RecordTag(ctx, &pb.RecordTagRequest{
+				Name: im.Ref.Short(), Digest: im.Ref.Digest, Platforms: im.Platforms,
+				Nodes: ordered.Map(im.Nodes, func(id swarmnet.NodeID) string { return string(id) }),
+			})
+			if !recorded {
+				unrecorded.Store(true)
+			}
 			return err
-		}
+		})
 	}
-	if !recorded && p.own != nil {
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	if unrecorded.Load() && p.own != nil {
 		for _, line := range p.own.warnings {
 			p.options.Note(line)
 		}

@@ -57,6 +57,12 @@ func (r Registries) Watched(log *slog.Logger) Registries {
 	return r
 }
 
+// Optional returns Registries for a caller that can do without an answer. They wait briefly, and skip silent hosts.
+func (r Registries) Optional() Registries {
+	r.optional = true
+	return r
+}
+
 func (w *hostWatch) warn(message string, args ...any) {
 	if w != nil {
 		w.log.Warn(message, args...)
