@@ -43,7 +43,9 @@ func (d *daemon) followTag(ctx context.Context, ref swarmnet.ImageRef, pull swar
 		note := fmt.Sprintf("the cluster's %s was %s, and this worker may not fetch it before an admin has used it "+
 			"here: run `swarmnet --node %s run --image %[1]s …` through a manager",
 			ref, imagetags.Source(load), d.cfg.Hostname)
-		if stale || local.Digest == "" && record.RegistryDigest == "" {
+		oldCopy := stale || local.Loaded && !local.LoadedHere
+		noOtherSource := local.Digest == "" && record.RegistryDigest == ""
+		if oldCopy || noOtherSource {
 			return followed{}, errors.New(note)
 		}
 		return followed{note: note}, nil
