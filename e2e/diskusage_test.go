@@ -9,7 +9,7 @@ import (
 )
 
 func TestContainersDiskUsageOfTheCluster(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 2)

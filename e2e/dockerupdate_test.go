@@ -26,7 +26,7 @@ const limitsScript = `
 `
 
 func TestContainersAreUpdatedAndShareVolumes(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	d := dockerNode{page{hosts(t, 1)}}
