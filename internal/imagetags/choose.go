@@ -42,13 +42,16 @@ func (r Registry) Answer() *pb.RegistryAnswer {
 	return &pb.RegistryAnswer{Digest: r.Digest}
 }
 
-// Hides reports whether the registry may have an image that it does not show to the caller. Docker Hub also denies
-// access to names that it lacks, but none of those without a slash is private.
+// Hides reports whether the registry may have an image that it does not show to the caller.
 func (r Registry) Hides(ref swarmnet.ImageRef) bool {
-	return r.cause() == swarmnet.CauseDenied && !bare(ref)
+	return r.cause() == swarmnet.CauseDenied && !local(ref)
 }
 
-func bare(ref swarmnet.ImageRef) bool { return !strings.Contains(ref.Repository(), "/") }
+// local reports whether a name is one that builders give to images without a registry. Docker Hub denies access to a
+// name without a slash only if it lacks it, and port 80 of localhost usually belongs to an application.
+func local(ref swarmnet.ImageRef) bool {
+	return ref.Registry == "localhost" || !strings.Contains(ref.Repository(), "/")
+}
 
 // Facts are what decides the image of a service.
 type Facts struct {
@@ -64,9 +67,9 @@ type Facts struct {
 // HasLoads reports whether a loaded image may be the choice. If not, Choose has nothing to decide.
 func (f Facts) HasLoads() bool { return len(f.Tag.Loads) > 0 || len(f.candidates()) > 0 }
 
-// NeedsRegistry reports whether the registry has a say. Nobody can push a name without a slash that Docker Hub lacked.
+// NeedsRegistry reports whether the registry has a say. Nobody pushes a local name that it lacked at the load.
 func (f Facts) NeedsRegistry() bool {
-	onlyLoaded := len(f.Tag.Loads) > 0 && bare(f.Ref) && f.Tag.RegistryDigest == ""
+	onlyLoaded := len(f.Tag.Loads) > 0 && local(f.Ref) && f.Tag.RegistryDigest == ""
 	return f.Pull != swarmnet.PullNever && !onlyLoaded
 }
 

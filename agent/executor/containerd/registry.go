@@ -46,8 +46,21 @@ type Registries struct {
 
 // Resolve returns the digest that a registry has for an image.
 func (r Registries) Resolve(ctx context.Context, ref swarmnet.ImageRef) (string, error) {
-	_, root, err := r.open(ctx, ref)
+	repo, root, err := r.open(ctx, ref)
+	if err == nil && !isManifest(ctx, repo, root) {
+		return "", about(ref, fmt.Errorf("%s answers, but not with an image", ref.Registry))
+	}
 	return root.Digest.String(), about(ref, err)
+}
+
+// isManifest tells a manifest or an index from the page that some web servers have for every path. A registry of
+// static files may send it with any media type.
+func isManifest(ctx context.Context, repo *remote.Repository, root oci.Descriptor) bool {
+	if strings.HasPrefix(root.MediaType, "application/vnd.") {
+		return true
+	}
+	var doc struct{ SchemaVersion int }
+	return readerOf(repo.Manifests())(ctx, root, &doc) == nil && doc.SchemaVersion > 0
 }
 
 // open returns the repository of an image, and its root there.

@@ -132,3 +132,17 @@ func TestLoginOfAServiceGoesOnlyToItsRegistry(t *testing.T) {
 		}
 	}
 }
+
+func TestAWebsiteIsNoRegistry(t *testing.T) {
+	for page, isImage := range map[string]bool{"<html>": false, `{"ok":1}`: false, `{"schemaVersion":2}`: true} {
+		site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write([]byte(page))
+		}))
+		t.Cleanup(site.Close)
+		ref, _ := swarmnet.ParseImage(site.Listener.Addr().String() + "/app")
+		digest, err := Registries{}.Resolve(t.Context(), ref)
+		if (err == nil) != isImage || (digest != "") != isImage {
+			t.Errorf("%s: got %q and %v", page, digest, err)
+		}
+	}
+}
