@@ -28,11 +28,11 @@ func (d *daemon) followTag(ctx context.Context, ref swarmnet.ImageRef, pull swar
 	}
 	local, err := d.containers.Tagged(ctx, ref)
 	if err != nil {
-		return followed{}, nil //nolint:nilerr // the caller's next step reports it
+		return followed{}, err
 	}
 	record := d.readTag(ctx, ref)
 	if record.unconfirmed && len(record.Loads) == 0 && local.Loaded {
-		return followed{note: fmt.Sprintf("the managers do not answer, so this node's %s may be old", ref)}, nil
+		return followed{note: mayBeOld(ref)}, nil
 	}
 	before := record.ImageTag
 	record.ImageTag = d.compareWithRegistry(ctx, ref, pull, record.ImageTag)
@@ -77,6 +77,9 @@ func (d *daemon) takeLoad(ctx context.Context, ref swarmnet.ImageRef, record tag
 		err = imagetags.Missing(ref, load)
 	}
 	out := followed{settled: true}
+	if record.unconfirmed {
+		out.note = mayBeOld(ref)
+	}
 	if err != nil || local.Digest == load.Digest {
 		return out, err
 	}
@@ -174,4 +177,8 @@ func (d *daemon) resolveTag(ctx context.Context, ref swarmnet.ImageRef, pull swa
 
 func formerLoad(ref swarmnet.ImageRef) error {
 	return fmt.Errorf("this node's %s is a former load: pull it, load it through a manager, or give its digest", ref)
+}
+
+func mayBeOld(ref swarmnet.ImageRef) string {
+	return fmt.Sprintf("the managers do not answer, so this node's %s may be old", ref)
 }
