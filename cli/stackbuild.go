@@ -32,7 +32,7 @@ func (a *app) buildStack(ctx context.Context, s compose.Stack, f deployFlags, pl
 		a.note("no service has the key build, so nothing is built")
 		return builds, nil
 	case f.dryRun:
-		a.note("a dry run builds nothing: a deploy also updates the services whose source has changed")
+		a.note("a dry run builds nothing, so it cannot show changes to the source")
 		return builds, nil
 	}
 	if err := a.ops().CheckMayLoad(ctx); err != nil {

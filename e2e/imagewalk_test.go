@@ -183,11 +183,13 @@ func (w *imageWalk) allRun(digest string) {
 // run is only checked for loads, because a node keeps a pulled image, as in Docker.
 func (w *imageWalk) run() {
 	out, ok := w.types("n1", "swarmnet --node "+w.anyNode()+runBuild+apiImage)
+	ranLoad := w.loaded != "" && strings.Contains(out, w.words[w.loaded])
+	missedPush := !w.outage && (!ok || ranLoad)
 	switch {
 	case strings.Contains(out, w.words[w.meant()]):
 	case !ok && w.loadedOn == w.lost && strings.Contains(out, "load it again"):
 	case w.blind && strings.Contains(out, "the push may be older"):
-	case !w.pushLast, !w.outage && (!ok || w.loaded != "" && strings.Contains(out, w.words[w.loaded])):
+	case !w.pushLast, missedPush:
 		w.t.Fatalf("want %s", w.words[w.meant()])
 	}
 }

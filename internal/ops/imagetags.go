@@ -107,7 +107,9 @@ func (c Client) reportTag(ctx context.Context, facts imagetags.Facts, answer *pb
 	}
 	req := &pb.ReportTagRequest{Name: facts.Ref.String(), Version: facts.Tag.Meta.Updated, Registry: answer}
 	_, err = tags.ReportTag(ctx, req)
-	if status.Code(err) == codes.Unimplemented || status.Code(err) == codes.PermissionDenied { // which deploys nothing
+	olderManager := status.Code(err) == codes.Unimplemented
+	readOnly := status.Code(err) == codes.PermissionDenied // that role can only make a dry run
+	if olderManager || readOnly {
 		return nil
 	}
 	return err

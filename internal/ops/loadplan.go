@@ -171,7 +171,8 @@ func (p *loadPlan) assignOwn(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, loadListTimeout)
 		defer cancel()
 		code := status.Code(p.listNodes(ctx)) // a worker is refused
-		if silent := code == codes.DeadlineExceeded || code == codes.Unavailable; silent && !p.options.NodeChosen {
+		silent := code == codes.DeadlineExceeded || code == codes.Unavailable
+		if silent && !p.options.NodeChosen {
 			p.options.Note("no answer from the managers: only this node's platform is loaded")
 		}
 	}
