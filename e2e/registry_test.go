@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
@@ -90,10 +89,13 @@ func TestContainersFromARegistryWithAPassword(t *testing.T) {
 	p.fails(1, "image pull 192.0.2.254:5002/app", "cannot be reached")
 	p.types("n1", version+" version 2>&1", "pulling "+image+": 100%", "one")
 
-	// n2 can pull only after the tag has moved, and must get the service's version all the same.
+	// n2 can pull only after the tag has moved, and must get the service's version all the same. Until it is denied,
+	// n1 must lack the image, or n2 could get a spare copy first.
+	p.types("n1", "rmi -f "+image+" && swarmnet node update --availability pause n1")
 	p.types("n1", "service create -d --name app --mode global --restart-delay 500ms --update-monitor 100ms --init "+
 		"--entrypoint sleep --image "+image+" 1d")
 	p.printsSoon("denies access", "service", "ps", "--no-trunc", "app")
+	p.types("n1", "node update --availability active n1")
 	p.pushApp("two")
 	p.logIn("n2", registryPassword)
 	p.printsSoon("2/2", "service", "ls")
@@ -120,7 +122,5 @@ func TestContainersFromARegistryWithAPassword(t *testing.T) {
 	p.sh("n1", "rm -r "+dir+"/store")
 	p.types("n1", "service rollback app")
 	runs("one")
-	if out := p.types("n1", "service create -d --replicas 0 --image "+image+" 2>&1"); !strings.Contains(out, "note: ") {
-		t.Errorf("no note that the node's version is used: %s", out)
-	}
+	p.types("n1", "service create -d --replicas 0 --image "+image+" 2>&1", "the version on this node is used")
 }
