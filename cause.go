@@ -37,6 +37,13 @@ const (
 	CauseSecondWriter  CauseCode = "second-writer" // the ShortName of the first
 )
 
+// These are the causes of a task that cannot start because of its node. See Cause.OfNode.
+const (
+	CauseNoSpace CauseCode = "no-space"
+	CauseRuntime CauseCode = "runtime-error"
+	CauseStuck   CauseCode = "stuck-start" // the path that does not answer, if it is known
+)
+
 // These are the causes of a task that is not placed.
 const (
 	CauseNoNode       CauseCode = "no-suitable-node" // the codes of the nodes, separated by spaces
@@ -70,6 +77,11 @@ const (
 
 // SlotWaits reports whether the slot that Subject names waits until a node returns or a user releases it.
 func (c Cause) SlotWaits() bool { return c.Code == CauseAwaitsNode || c.Code == CauseAwaitsUser }
+
+// OfNode reports whether the node is at fault, so that the same task may well run on another.
+func (c Cause) OfNode() bool {
+	return c.Code == CauseNoSpace || c.Code == CauseRuntime || c.Code == CauseStuck || c.Code == CauseContainerd
+}
 
 // WithoutAdvice returns the part of the cause's message that says what is wrong.
 func (c Cause) WithoutAdvice(message string) string {

@@ -8,6 +8,13 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
+// These are the fixes for the faults of a node.
+const (
+	fixSpace   = "free some space; `swarmnet system df` shows what images and volumes take"
+	fixRuntime = "check `runc --version` and `systemctl status containerd`, and reinstall what is broken"
+	fixStuck   = "repair or unmount the file system that does not answer"
+)
+
 // fix returns what a user can do about the cause of a task's failure or wait, or "" if that is unknown.
 func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) string {
 	details := func() (fixes []string) {
@@ -39,6 +46,12 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 		return update(s, "--ulimit-rm", why.Subject) + ", or raise the daemon's own limit"
 	case swarmnet.CauseContainerd:
 		return "on " + in.names(t.Node) + ": `systemctl restart containerd`"
+	case swarmnet.CauseNoSpace:
+		return "on " + in.names(t.Node) + ": " + fixSpace
+	case swarmnet.CauseRuntime:
+		return "on " + in.names(t.Node) + ": " + fixRuntime
+	case swarmnet.CauseStuck:
+		return "on " + in.names(t.Node) + ": " + fixStuck
 	case swarmnet.CauseImage, swarmnet.CauseDenied, swarmnet.CauseNotInRegistry:
 		return cmp.Or(strings.Join(details(), ", or "), "name an image that the node can get with "+
 			update(s, "--image", "IMAGE")+"; a private one needs --with-registry-auth")
