@@ -99,10 +99,36 @@ func (p *planner) placeOrWait(t *swarmnet.Task, h homes.Home) bool {
 		p.explain(t, fmt.Errorf("waiting for node %s: %w", n.Name(), why))
 	case !p.finder.FailsOver(t):
 		p.explain(t, p.finder.Waiting(t, h, why))
+	case lacksRoom(why) && p.displacesOthers(t, n.ID):
+		p.explain(t, fmt.Errorf("waiting for node %s, where other tasks use its volumes: %w", n.Name(), why))
 	default:
 		return t.Spec.LocalVolumes() != nil && p.placeEmpty(t)
 	}
 	return true
+}
+
+func lacksRoom(why error) bool {
+	return slices.Contains([]swarmnet.CauseCode{
+		swarmnet.CauseNoCPU, swarmnet.CauseNoMemory, swarmnet.CauseMaxPerNode, swarmnet.CauseHostPort,
+	}, swarmnet.CauseOf(why).Code)
+}
+
+// displacesOthers reports whether a task would take its volumes from the tasks of other slots by starting elsewhere.
+// If they do not fit on one node, they would take them back, without end.
+func (p *planner) displacesOthers(t *swarmnet.Task, home swarmnet.NodeID) bool {
+	to := p.best(t, p.group(t), anyNode)
+	if to == noNode {
+		return false
+	}
+	var taken []string
+	for _, choice := range p.finder.Decide(t, p.nodes[to].ID).Volumes {
+		if left, _ := p.d.View().Volume(choice.Name, home); left.Branch == choice.Branch {
+			taken = append(taken, choice.Name)
+		}
+	}
+	return slices.ContainsFunc(p.d.View().TasksOnVolumes(home, taken), func(o swarmnet.Task) bool {
+		return o.Wanted() && o.ShortName() != t.ShortName()
+	})
 }
 
 // soonFit reports whether a node is only disconnected, or still has a task of the slot that holds ports or resources.
