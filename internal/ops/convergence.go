@@ -38,6 +38,9 @@ func (c convergence) count() string {
 	if n := c.Status; c.Spec.Mode.IsJob() {
 		return fmt.Sprintf("%d of %d tasks completed, %d running", n.Completed, n.Desired, n.Running)
 	}
+	if c.Update.State == swarmnet.UpdateRunning || c.Update.State == swarmnet.UpdateRollingBack {
+		return fmt.Sprintf("%d of %d tasks updated", c.Status.Updated, c.Status.Desired)
+	}
 	return fmt.Sprintf("%d of %d tasks running", c.Status.Updated, c.Status.Desired)
 }
 
