@@ -1,0 +1,33 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// crowded notes a service whose replicas all run on one node, although a rebalance would move some.
+func (in Input) crowded(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
+	if s.Spec.Mode != swarmnet.Replicated || s.Spec.Replicas < 2 || !s.Update.Settled() {
+		return nil
+	}
+	var node swarmnet.NodeID
+	for _, t := range tasks {
+		if !t.Wanted() {
+			continue
+		}
+		node = cmp.Or(node, t.Node)
+		if t.Node != node || t.Status.State != swarmnet.TaskRunning {
+			return nil
+		}
+	}
+	moves := scheduler.Rebalance(state.NewDraft(in.View, in.Now), []swarmnet.ServiceID{s.ID})
+	if len(moves) == 0 {
+		return nil
+	}
+	found := fmt.Sprintf("all its replicas run on %s, although %s could take one", in.names(node), in.names(moves[0].To))
+	return []Finding{ServiceObject(s).note("spread", found, command("swarmnet", "service", "rebalance", s.Spec.Name))}
+}
