@@ -122,6 +122,18 @@ func CauseOf(err error) Cause {
 // Why returns the cause of a status, also if an older version has reported or stored it.
 func (s TaskStatus) Why() Cause { return s.Cause.OrFrom(s.Message).OrFrom(s.Err) }
 
+// HeldUp reports whether a task cannot start until a node or a user acts.
+func (s TaskStatus) HeldUp() bool {
+	if s.State > TaskPreparing {
+		return false
+	}
+	why := s.Why()
+	if s.State < TaskAssigned {
+		return s.Message != "" && why.Code != CausePassing
+	}
+	return why.SlotWaits() || why.Code == CauseVolumeLost || why.Code == CauseSecondWriter
+}
+
 // Why returns the cause of a problem, also if an older manager has reported it.
 func (p ServiceProblem) Why() Cause { return p.Cause.OrFrom(p.Reason) }
 

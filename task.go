@@ -170,6 +170,8 @@ type Task struct {
 	BalancedAt time.Time
 	// Note is a remark of the managers on how the task was stopped, or empty.
 	Note string
+	// StopReason says why the managers have stopped the task. It is empty if the task has ended by itself.
+	StopReason string `json:",omitempty"`
 	// Member is the external service that a sandbox outside services has joined. It applies to the networks that both
 	// are on.
 	Member ServiceID

@@ -3,12 +3,14 @@ package controlapi
 import (
 	"context"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -63,6 +65,26 @@ func (s *Server) GetNode(ctx context.Context, req *pb.ObjectRef) (*pb.Node, erro
 		return nil, err
 	}
 	return wire.NodeToProto(n), nil
+}
+
+// PreviewDrain tells where the tasks of a node would go.
+func (s *Server) PreviewDrain(ctx context.Context, req *pb.ObjectRef) (*pb.PreviewDrainResponse, error) {
+	v, n, err := lookUp(ctx, s, (*state.State).FindNode, req.GetRef())
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.PreviewDrainResponse{}
+	for _, next := range planner.PreviewDrain(v, n, time.Now()) {
+		m := &pb.TaskMove{Slot: next.SlotName(), From: n.Name()}
+		if to, placed := v.Node(next.Node); placed {
+			m.To = to.Name()
+		} else {
+			m.Obstacle = next.Status.Message
+			m.Cause = wire.CauseToProto(next.Status.Why())
+		}
+		out.Moves = append(out.Moves, m)
+	}
+	return out, nil
 }
 
 // DiffNode makes a node compare its kernel state with the desired state. It needs a current state, because only the

@@ -52,12 +52,12 @@ func (p *planner) balanced(t *swarmnet.Task) bool {
 func (s *service) end(t *swarmnet.Task, desired swarmnet.DesiredState) {
 	p, delay := s.planner, s.drainDelay(t)
 	inBalancers := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && p.balanced(t)
-	cmd := state.SetDesired{Task: t.ID, Desired: desired}
+	cmd := state.SetDesired{Task: t.ID, Desired: desired, Reason: s.stopReason(t, desired)}
 	cmd.SpareRest = t.Status.State == swarmnet.TaskPending && p.d.View().Level() >= swarmnet.SlotLevel
 	switch {
 	case !inBalancers && delay == 0 || t.Desired == swarmnet.DesireReady || t.Desired >= swarmnet.DesireShutdown:
 	case t.Desired < swarmnet.DesireDraining:
-		p.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining})
+		p.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: cmd.Reason})
 		if t := p.view.Task(t.ID); t != nil && p.heard(math.MaxUint64) { // there is no node to wait for
 			s.end(t, desired)
 		}

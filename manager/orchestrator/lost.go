@@ -89,10 +89,10 @@ func (s *service) replaceable(t *swarmnet.Task) bool {
 }
 
 // choose returns the task to keep, if a slot has two with the current spec. This happens if a node returns after its
-// task has got a successor. If it is too early to tell, it returns false.
+// task has got a successor, or if a move is called off. If it is too early to tell, it returns false.
 func (s *service) choose(older, newer *swarmnet.Task) (*swarmnet.Task, bool) {
 	switch {
-	case older.Status.State.Terminal() || s.drained(older):
+	case older.Status.State.Terminal():
 		return newer, true
 	case newer.Status.State == swarmnet.TaskRunning:
 		return newer, s.serves(newer)

@@ -17,11 +17,10 @@ func Run(d *state.Draft, leaderSince time.Time) time.Time {
 // Follow is Run for what is on an agenda.
 func Follow(a *agenda.Agenda, leaderSince time.Time) time.Time {
 	d := a.Draft()
-	cluster, ok := d.View().Cluster()
-	if !ok {
+	if _, ok := d.View().Cluster(); !ok {
 		return time.Time{}
 	}
-	p := &planner{d: d, view: d.View().Shared(), now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec}
+	p := newPlanner(d, leaderSince)
 	due := a.Once(agenda.WatchNodes, func(w *agenda.Wait) {
 		p.wait = w
 		w.On(agenda.Nodes)
@@ -51,6 +50,14 @@ type planner struct {
 	// applied caches the result of acknowledged. At appliedUntil, a node ceases to be waited for.
 	applied      *uint64
 	appliedUntil time.Time
+	// hurried lets the tasks of a drained node stop at once. Older managers refuse a successor beside them.
+	hurried bool
+}
+
+func newPlanner(d *state.Draft, leaderSince time.Time) *planner {
+	cluster, _ := d.View().Cluster()
+	return &planner{d: d, view: d.View().Shared(), now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec,
+		hurried: d.View().Level() < swarmnet.DecisionLevel}
 }
 
 // reached reports whether t has passed. If not, Run will be called again at t.

@@ -15,10 +15,14 @@ const (
 // restart reports whether a task that has ended gets a successor, and from which time on.
 func (s *service) restart(sl *slot, t *swarmnet.Task) (time.Time, bool) {
 	switch {
+	case s.missedItsTurn(t):
+		return time.Time{}, true
 	case !s.restarts(sl, t):
 		return time.Time{}, false
-	case endedWithNode(t):
+	case endedWithNode(t), excused(sl.tasks, t):
 		return time.Time{}, true // the task itself did not fail
+	case failedByNode(t):
+		return t.Meta.UpdatedAt.Add(max(leastPullPause, t.Spec.Restart.Delay)), true
 	case !lacksImage(t):
 		return t.Meta.UpdatedAt.Add(t.Spec.Restart.Delay), true
 	}
@@ -58,6 +62,8 @@ func restarts(s *swarmnet.Service, slot []*swarmnet.Task, t *swarmnet.Task, now 
 	policy := t.Spec.Restart
 	onlyFailed := policy.Condition == swarmnet.RestartOnFailure || s.Spec.Mode.IsJob()
 	switch {
+	case excused(slot, t):
+		return true
 	case policy.Condition == swarmnet.RestartNone, onlyFailed && t.Status.State == swarmnet.TaskComplete:
 		return false
 	case endedWithNode(t), policy.MaxAttempts == 0:
@@ -68,7 +74,11 @@ func restarts(s *swarmnet.Service, slot []*swarmnet.Task, t *swarmnet.Task, now 
 		if o.SpecVersion != t.SpecVersion {
 			continue
 		}
-		for _, a := range o.CountedAttempts(now) {
+		attempts := o.CountedAttempts(now)
+		if len(attempts) > 0 && excused(slot, o) {
+			attempts = attempts[:len(attempts)-1] // its own is the last
+		}
+		for _, a := range attempts {
 			ended += a.Count
 		}
 	}

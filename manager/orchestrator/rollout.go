@@ -14,6 +14,7 @@ import (
 type rollout struct {
 	order  swarmnet.UpdateOrder
 	budget int  // number of slots that may be replaced now
+	moves  int  // number of running tasks that may begin to leave their nodes now
 	stale  bool // a slot still has an old task
 	busy   bool // a new task has not reached its final state yet
 	failed int  // number of slots in which a new task has failed
@@ -26,12 +27,15 @@ func (r *rollout) take() bool {
 	if r.budget <= 0 {
 		return false
 	}
-	r.budget--
+	r.spend()
 	return true
 }
 
-// spend counts a slot that gets a new task without the consent of the rollout.
-func (r *rollout) spend() { r.budget-- }
+// spend counts a slot that gets a new task.
+func (r *rollout) spend() {
+	r.budget--
+	r.moves--
+}
 
 // down reports whether a slot should have a running task, but has none on a connected node.
 func (s *service) down(sl *slot) bool {
@@ -44,20 +48,26 @@ func (s *service) down(sl *slot) bool {
 	})
 }
 
-// downFirst returns the slots in the order of a rollout. Replacing a slot that is down harms nobody.
+// downFirst returns the slots in the order of a rollout. Replacing a slot that is down harms nobody. Those that must
+// leave their nodes follow. Those on faulty nodes are last, because their successors may not start.
 func (s *service) downFirst(slots []*slot) []*slot {
 	if !s.updating() {
 		return slots
 	}
-	var down, up []*slot
+	var down, leaving, up, faulty []*slot
 	for _, sl := range slots {
-		if s.down(sl) {
+		switch {
+		case s.down(sl), len(sl.current()) > 1: // or about to be
 			down = append(down, sl)
-		} else {
+		case slices.ContainsFunc(sl.tasks, s.leaves):
+			leaving = append(leaving, sl)
+		case s.onFaultyNode(sl):
+			faulty = append(faulty, sl)
+		default:
 			up = append(up, sl)
 		}
 	}
-	return append(down, up...)
+	return slices.Concat(down, leaving, up, faulty)
 }
 
 func (s *service) updating() bool { return updating(&s.Service) }
@@ -76,7 +86,7 @@ func (s *service) updateConfig() swarmnet.UpdateConfig {
 // rollout determines the progress of the rollout.
 func (s *service) rollout(slots []*slot) *rollout {
 	cfg := s.updateConfig()
-	r := &rollout{order: cfg.Order, slots: len(slots)}
+	r := &rollout{order: cfg.Order, slots: len(slots), moves: s.moves(slots, cfg.Parallelism)}
 	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepAddresses {
 		r.order = swarmnet.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
@@ -114,7 +124,7 @@ func (s *service) rollout(slots []*slot) *rollout {
 // the slot counts against the parallelism, because its new task is down or has run for less than the delay.
 func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (failed, pending bool) {
 	for _, t := range sl.tasks {
-		if s.failsUpdate(t) && rolled(&s.Service, t) && !endedWithNode(t) {
+		if s.failsUpdate(t) && rolled(&s.Service, t) && !s.blamesNode(sl, t) {
 			failed, r.last = true, t.Name()
 		}
 	}

@@ -42,6 +42,7 @@ type service struct {
 	swarmnet.Service
 	upToDateCache map[upToDateKey]bool
 	roll          *rollout
+	soughtRefuge  bool // hasRefuge answers only once, because each move changes the answer
 }
 
 func (p *planner) service(id swarmnet.ServiceID) {
@@ -250,7 +251,7 @@ func (s *service) followNodes(slots []*slot) []*slot {
 	for n := range s.view.Nodes() {
 		sl := byNode[n.ID]
 		has := sl != nil && sl.hasCurrent()
-		keep := !empties(n) && matches(*n)
+		keep := !state.Empties(n) && matches(*n)
 		may := keep && n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
 		if n.Status.State == swarmnet.NodeDown && n.Spec.Availability != swarmnet.AvailabilityDrain {
 			delete(byNode, n.ID) // its task stays, and is replaced only if the node returns without it

@@ -13,7 +13,7 @@ import (
 func (s *service) reconcile(sl *slot) {
 	var best *swarmnet.Task // the current task that matches the current spec
 	var olds []*swarmnet.Task
-	for _, t := range sl.current() {
+	for _, t := range s.handOver(sl) {
 		switch {
 		case s.replaceable(t):
 		case !s.upToDate(t):
@@ -79,9 +79,10 @@ func (s *service) stays(old *swarmnet.Task) bool {
 	if old.Status.State != swarmnet.TaskRunning || s.lost(old) {
 		return false
 	}
-	n := s.node(old.Node)
-	return s.roll.order == swarmnet.StartFirst && !empties(n) ||
-		s.Spec.Task.Container != nil && s.d.View().Prepares(*n) && !empties(n)
+	if s.drained(old) && (s.runsAlone(old) || s.hurried) {
+		return false
+	}
+	return s.roll.order == swarmnet.StartFirst || s.Spec.Task.Container != nil && s.d.View().Prepares(*s.node(old.Node))
 }
 
 // first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
@@ -107,17 +108,18 @@ func (s *service) blocks(t *swarmnet.Task) bool {
 	return !t.Status.State.Terminal() && (s.roll.order == swarmnet.StopFirst || t.Desired > swarmnet.DesireRunning)
 }
 
-// maintain handles a task that matches the current spec: it replaces the task after its end or if its node is drained,
+// maintain handles a task that matches the current spec: it replaces the task after its end or if it must leave,
 // and starts it when it may run.
 func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 	switch {
 	case t.Status.State.Terminal():
-		// A successor would pull at once, although it may not start yet.
-		if at, ok := s.restart(sl, t); ok && (!lacksImage(t) || s.reached(at)) {
+		// A successor would be prepared at once, although it may not start yet.
+		failedEarly := lacksImage(t) || failedByNode(t)
+		if at, ok := s.restart(sl, t); ok && (!failedEarly || s.reached(at)) {
 			s.replaceTask(sl, t, at)
 		}
-	case s.drained(t):
-		s.replaceTask(sl, t, time.Time{})
+	case s.leaves(t):
+		s.move(sl, t)
 	case t.Desired == swarmnet.DesireReady:
 		others := slices.ContainsFunc(sl.tasks, func(o *swarmnet.Task) bool { return o.ID != t.ID && s.blocks(o) })
 		if s.delayOver(t) && !others && !s.unknownWriter() {
@@ -138,21 +140,12 @@ func (s *service) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.Time) {
 	s.create(sl, desired, notBefore)
 }
 
-func (s *service) drained(t *swarmnet.Task) bool {
-	return t.Slot != 0 && empties(s.node(t.Node))
-}
-
-// empties reports whether the tasks of a node must stop.
-func empties(n *swarmnet.Node) bool {
-	return n.Spec.Availability == swarmnet.AvailabilityDrain || n.Status.Stopping == swarmnet.StopsHost
-}
-
 // replaceOld handles a slot in which all tasks have an older spec. If the last task has ended and must be restarted,
 // its successor gets the new spec. A running task is replaced when the rollout reaches the slot.
 func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	last := olds[len(olds)-1]
 	var at time.Time
-	must := !last.Status.State.Terminal() && s.drained(last)
+	must := false
 	if last.Status.State.Terminal() {
 		if at, must = s.restart(sl, last); lacksImage(last) {
 			at = time.Time{} // the new spec may have another image
@@ -170,9 +163,12 @@ func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 		s.roll.spend()
 		leave(olds[:len(olds)-1])
 		s.replaceTask(sl, last, at)
+	case s.leaves(last) && s.move(sl, last):
+		s.roll.stale = true
+		leave(olds[:len(olds)-1])
 	case !s.roll.take():
 		s.maintain(sl, last)
-	case s.roll.order == swarmnet.StartFirst && last.Status.State == swarmnet.TaskRunning && !s.lost(last):
+	case s.roll.order == swarmnet.StartFirst && s.stays(last):
 		s.create(sl, swarmnet.DesireRunning, time.Time{})
 	default:
 		leave(olds)

@@ -51,10 +51,7 @@ func pointers[T any](list []T) []*T {
 func StatusIn(v *state.State, s swarmnet.Service) swarmnet.ServiceStatus {
 	view := v.Shared()
 	c := &convergence{Service: s, tasks: slices.Collect(view.TasksByService(s.ID)), node: view.Node}
-	c.encrypted = slices.ContainsFunc(s.Spec.Networks, func(a swarmnet.NetworkAttachment) bool {
-		n, _ := v.Network(a.Network)
-		return n.Encrypted
-	})
+	c.encrypted = view.Encrypted(&s)
 	return c.status(view.Nodes())
 }
 
@@ -197,6 +194,11 @@ func (c *convergence) findTaskProblems(updating bool) {
 			c.taskProblem(t, t.Status.Message+held, why, why.Code != swarmnet.CausePassing)
 		case drains[p] && t.Desired == swarmnet.DesireReady && delay > swarmnet.NoDrainDelay:
 			c.taskProblem(t, fmt.Sprintf("the task before it drains (--drain-delay %s)", delay), why, false)
+		case hasFailed && why.Code != swarmnet.CausePulling && c.excused(f):
+			c.problem(swarmnet.ServiceProblem{
+				Reason: "trying again after a fault of node " + c.name(f.Node) + ": " + f.Status.Err,
+				Cause:  swarmnet.CausePassing.Of(""), Task: t.ID, TaskName: t.Name(), TaskState: swarmnet.TaskPending,
+			})
 		case hasFailed && why.Code != swarmnet.CausePulling:
 			c.taskProblem(f, f.Status.Err, f.Status.Why(), true)
 		default:
@@ -204,6 +206,11 @@ func (c *convergence) findTaskProblems(updating bool) {
 			c.taskProblem(t, message, why, t.Status.State.Terminal())
 		}
 	}
+}
+
+func (c *convergence) excused(t *swarmnet.Task) bool {
+	elsewhere := func(o *swarmnet.Task) bool { return o.Slot != t.Slot || t.Slot == 0 && o.Node != t.Node }
+	return failedByNode(t) && excused(slices.DeleteFunc(slices.Clone(c.tasks), elsewhere), t)
 }
 
 func (c *convergence) taskProblem(t *swarmnet.Task, reason string, cause swarmnet.Cause, failed bool) {
@@ -256,7 +263,7 @@ func (c *convergence) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (
 				report("another firewall is in the way of published ports: "+f.Why, true)
 				answers = false
 			}
-			if c.crosses(f.Part) {
+			if state.Crosses(&c.Service, c.encrypted, f.Part) {
 				report("the "+f.Part+" is cut off: "+f.Why, true)
 				answers = false
 			}
@@ -277,15 +284,6 @@ func (c *convergence) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (
 		}
 	}
 	return applied
-}
-
-// crosses reports whether part is the way of the service's packets between nodes.
-func (c *convergence) crosses(part string) bool {
-	if c.encrypted && part == swarmnet.PartTunnelPath {
-		return true
-	}
-	overlay := len(c.IngressPorts()) > 0 || len(c.Spec.Networks) > 0 && !swarmnet.OnHost(c.Spec.Networks)
-	return overlay && part == swarmnet.PartDataPath
 }
 
 func notApplied(f swarmnet.PartFailure) string {

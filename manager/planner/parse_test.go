@@ -310,6 +310,18 @@ func (c *cluster) show(verb, name string) []string {
 				out = append(out, fmt.Sprintf("%s.%d %s: %s", t.ServiceName, t.Slot, t.Status.State, t.Note))
 			}
 		}
+	case "reasons":
+		v, _ := c.s.FindService(name)
+		for t := range c.s.TasksByService(v.ID) {
+			if t.StopReason != "" {
+				out = append(out, t.SlotName()+": "+t.StopReason)
+			}
+		}
+	case "preview":
+		n, _ := c.s.FindNode(name)
+		for _, t := range PreviewDrain(c.s, n, c.now) {
+			out = append(out, c.task(t))
+		}
 	case "sandboxes":
 		out = c.sandboxes()
 	case "addresses":

@@ -164,6 +164,10 @@ func (c *cluster) agents() bool {
 				status.State = swarmnet.TaskPreparing
 			case image == "missing" || image == "missing-on-"+n.Name():
 				status.State, status.Message = swarmnet.TaskRejected, swarmnet.ImageMissingMessage
+			case n.Spec.Labels["runc"] == "broken" && t.Status.State < swarmnet.TaskRunning:
+				status.State = swarmnet.TaskRejected
+				status.Err = "runc is broken"
+				status.Cause = swarmnet.CauseRuntime.Of("")
 			case want == swarmnet.TaskPreparing && image != "":
 				status.Message = swarmnet.ReadyMessage
 			}
@@ -428,6 +432,12 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			return []state.Command{state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager}}, nil
 		case "node stops":
 			return []state.Command{state.AnnounceStop{Node: n.ID, Epoch: n.Epoch, Host: has("host")}}, nil
+		case "node reports":
+			report := state.ReportPorts{Node: n.ID, Epoch: n.Epoch}
+			for _, part := range words[1:] {
+				report.Failures = append(report.Failures, swarmnet.PartFailure{Part: strings.ReplaceAll(part, "-", " ")})
+			}
+			return []state.Command{report}, nil
 		case "node update":
 			return []state.Command{state.UpdateNode{ID: n.ID, Spec: nodeSpec(n.Spec, args)}}, nil
 		case "node rm":

@@ -103,7 +103,9 @@ type group struct {
 	homes map[swarmnet.NodeID]uint32
 	// shunned is the rank of each node by the recent failures of such tasks on it.
 	shunned []int
-	stuck   error // the reason why the last task could not be placed; it still holds for the others
+	// rank puts nodes with failures and conditions behind the others, whatever their load.
+	rank  []int
+	stuck error // the reason why the last task could not be placed; it still holds for the others
 }
 
 func (p *planner) group(t *swarmnet.Task) *group {
@@ -127,6 +129,7 @@ func (p *planner) group(t *swarmnet.Task) *group {
 			g.shunned[i] = weight / shunned
 		}
 	}
+	g.rank = p.ranks(p.view.Service(t.Service), g.shunned)
 	if t.Spec.Pinned() {
 		g.homes = map[swarmnet.NodeID]uint32{}
 		for sl := range p.d.View().Slots(t.Service) {
@@ -157,7 +160,7 @@ func leaves(t *swarmnet.Task, later []*swarmnet.Task) bool {
 }
 
 // place assigns a task to the zone and node with the fewest tasks of the same service. Among several, it takes the
-// node with the fewest tasks in total. Nodes where such tasks fail come last.
+// node with the fewest tasks in total. Nodes with a condition, or where such tasks fail, come last.
 func (p *planner) place(t *swarmnet.Task) {
 	if p.awaitsWriter(t) { // it may have been placed in this pass
 		return
@@ -237,7 +240,7 @@ func (p *planner) assign(t *swarmnet.Task, node int) bool {
 }
 
 func (p *planner) before(g *group, a, b int) bool {
-	if x, y := g.shunned[a], g.shunned[b]; x != y {
+	if x, y := g.rank[a], g.rank[b]; x != y {
 		return x < y
 	}
 	if c := g.load.compare(a, b); c != 0 {

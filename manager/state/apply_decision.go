@@ -123,9 +123,9 @@ func (x *tx) stopTasksOn(v swarmnet.VolumeCopy) {
 		case n.Status.State != swarmnet.NodeReady && t.Spec.OnNodeLoss() != swarmnet.NodeLossFence:
 			x.giveUp(t, "volume "+v.Name+" is now on another node")
 		case t.Desired == swarmnet.DesireReady:
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "volume is on another node"}.apply(x)
 		case t.Wanted():
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining}.apply(x)
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: "volume is on another node"}.apply(x)
 		}
 	}
 }

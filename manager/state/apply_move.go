@@ -32,7 +32,7 @@ func (c BeginMove) apply(x *tx) *Rejection {
 	}
 	for _, t := range x.s.TasksOnVolumes(c.From, c.Volumes) {
 		if t.Wanted() {
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining}.apply(x)
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: "volume moved"}.apply(x)
 		}
 	}
 	return nil

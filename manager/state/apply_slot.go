@@ -178,7 +178,7 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 	x.putSlot(sl)
 	for _, t := range here {
 		if t.Wanted() {
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "slot released"}.apply(x)
 		}
 	}
 	if next := v.NextTask(c.Slot); c.Node != "" { // other services follow at once, even if the slot has no task
@@ -193,7 +193,7 @@ func (c ReleaseSlot) apply(x *tx) *Rejection {
 func (c ReleaseSlot) release(x *tx, tasks []swarmnet.Task) {
 	for _, t := range tasks {
 		if t.Wanted() {
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "slot released"}.apply(x)
 		}
 	}
 	if c.Decision != nil {

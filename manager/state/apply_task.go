@@ -45,7 +45,8 @@ func (c CreateTask) apply(x *tx) *Rejection {
 		}
 	}
 	for o := range x.s.Shared().TasksBeside(&t) {
-		if o.Wanted() && o.SpecVersion == t.SpecVersion && (t.Slot != 0 && !x.s.Lost(*o) || o.Node == t.Node) {
+		holdsSlot := t.Slot != 0 && !x.s.Lost(*o) && !x.s.Shared().mayLeave(o, &v)
+		if o.Wanted() && o.SpecVersion == t.SpecVersion && (holdsSlot || o.Node == t.Node) {
 			return reject(AlreadyExists, "task %s is there already", o.Name())
 		}
 	}
@@ -283,6 +284,9 @@ func (c SetDesired) apply(x *tx) *Rejection {
 	t.Desired = c.Desired
 	if c.Note != "" {
 		t.Note = c.Note
+	}
+	if t.StopReason == "" && x.s.Level() >= swarmnet.DecisionLevel {
+		t.StopReason = c.Reason
 	}
 	if t.Desired >= swarmnet.DesireShutdown && t.Status.State < swarmnet.TaskAssigned {
 		// No node knows the task, so no node will report its end.

@@ -102,7 +102,7 @@ func (x *tx) learnBranch(report swarmnet.VolumeReport) {
 func (x *tx) holdBackTasksOn(v swarmnet.VolumeCopy) {
 	for _, t := range x.s.TasksOnVolumes(v.Node, []string{v.Name}) {
 		if t.Wanted() && aboutToStart(t) {
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown}.apply(x)
+			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "volume missing"}.apply(x)
 		}
 	}
 }

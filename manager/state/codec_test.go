@@ -96,7 +96,7 @@ func everyCommand() []Command {
 		CreateTask{swarmnet.Task{ID: task, Service: service, Slot: 1, SpecVersion: 1, Spec: svcSpec.Task, NotBefore: epoch}},
 		AllocateTask{task, []swarmnet.Endpoint{{ID: "e", Network: network, Task: task, MAC: swarmnet.MAC{2}, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.4/24")}, DefaultRoute: true}}},
 		AssignTask{task, node},
-		SetDesired{task, swarmnet.DesireShutdown, "why", true},
+		SetDesired{task, swarmnet.DesireShutdown, "why", true, "updated"},
 		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskFailed, At: epoch, ExitCode: 1, PID: 5}, node, 2, true},
 		SetTaskMessage{task, "why", swarmnet.CauseNoNode.Of("constraints")},
 		RemoveTask{task},

@@ -323,6 +323,7 @@ type (
 		Note    string // replaces the task's note, unless empty
 		// SpareRest lets the addresses of a task that never had a node be given out at once.
 		SpareRest bool
+		Reason    string // becomes the task's StopReason, unless it has one
 	}
 	// UpdateTaskStatus is a status report of a node. The state of a service's task only advances. The command does
 	// nothing if the task does not exist or is on another node, or if the agent has restarted since the report.

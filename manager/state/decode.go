@@ -221,7 +221,7 @@ func (d *decoding) serviceCommand(m *pb.Command) Command {
 	case *pb.Command_SetDesired:
 		t := got[swarmnet.Task](d)(wire.TaskFromProto(&pb.Task{Desired: c.SetDesired.GetDesired()}))
 		u := c.SetDesired
-		return SetDesired{swarmnet.TaskID(u.GetTask()), t.Desired, u.GetNote(), u.GetSpareRest()}
+		return SetDesired{swarmnet.TaskID(u.GetTask()), t.Desired, u.GetNote(), u.GetSpareRest(), u.GetReason()}
 	case *pb.Command_UpdateTaskStatus:
 		u := c.UpdateTaskStatus
 		return UpdateTaskStatus{swarmnet.TaskID(u.GetTask()), got[swarmnet.TaskStatus](d)(wire.TaskStatusFromProto(u.GetStatus())),

@@ -261,7 +261,7 @@ func encodeServiceCommand(c Command) (*pb.Command, error) {
 	case SetDesired:
 		m.Command = &pb.Command_SetDesired{SetDesired: &pb.SetDesired{
 			Task: string(c.Task), Desired: wire.TaskToProto(swarmnet.Task{Desired: c.Desired}).GetDesired(),
-			Note: c.Note, SpareRest: c.SpareRest}}
+			Note: c.Note, SpareRest: c.SpareRest, Reason: c.Reason}}
 	case UpdateTaskStatus:
 		m.Command = &pb.Command_UpdateTaskStatus{UpdateTaskStatus: &pb.UpdateTaskStatus{
 			Task: string(c.Task), Status: wire.TaskStatusToProto(c.Status), Node: string(c.Node), Epoch: c.Epoch,

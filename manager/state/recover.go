@@ -94,7 +94,7 @@ func (x *tx) awaitNodes(copied *State, former []swarmnet.Node) {
 	}
 	for t := range copied.Tasks() {
 		if aboutToStart(t) && x.s.Level() >= swarmnet.VolumeLevel { // its data may have moved since
-			x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown})
+			x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "cluster restored"})
 		}
 	}
 	for n := range copied.Networks() {

@@ -135,7 +135,7 @@ func TaskToProto(t swarmnet.Task) *pb.Task {
 		Networks: each(t.Networks, attachmentTo), Connected: each(t.Connected, attachmentTo), Ports: each(t.Ports, portTo),
 		Desired: enumTo[pb.DesiredState](t.Desired), Status: TaskStatusToProto(t.Status), NotBefore: timeTo(t.NotBefore),
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
-		Displaced:     t.Displaced,
+		Displaced: t.Displaced, StopReason: text(t.StopReason),
 		ServiceLabels: labels(t.ServiceLabels), Generations: t.Generations,
 		Attempts: each(t.Attempts, func(a swarmnet.Attempts) *pb.Attempts {
 			return &pb.Attempts{Count: a.Count, Last: timeTo(a.Last)}
@@ -153,7 +153,7 @@ func (d *decoder) task(m *pb.Task) swarmnet.Task {
 		Networks: decodeEach(d, m.GetNetworks(), (*decoder).attachment), Connected: decodeEach(d, m.GetConnected(), (*decoder).attachment),
 		Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec), Desired: d.desired(m.GetDesired()), Status: d.taskStatus(m.GetStatus()), NotBefore: d.time("task.not_before", m.GetNotBefore()),
 		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: swarmnet.ServiceID(m.GetMember()),
-		Displaced:     m.GetDisplaced(),
+		Displaced: m.GetDisplaced(), StopReason: m.GetStopReason(),
 		ServiceLabels: labels(m.GetServiceLabels()), Generations: m.GetGenerations(),
 		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) swarmnet.Attempts {
 			return swarmnet.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}

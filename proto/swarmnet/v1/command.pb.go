@@ -3757,7 +3757,9 @@ type SetDesired struct {
 	// New note of the task. Empty: the note does not change.
 	Note string `protobuf:"bytes,3,opt,name=note,proto3" json:"note,omitempty"`
 	// If the task never had a node, its addresses need not rest.
-	SpareRest     bool `protobuf:"varint,4,opt,name=spare_rest,json=spareRest,proto3" json:"spare_rest,omitempty"`
+	SpareRest bool `protobuf:"varint,4,opt,name=spare_rest,json=spareRest,proto3" json:"spare_rest,omitempty"`
+	// Why the task must stop. It keeps the first reason that it gets.
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3818,6 +3820,13 @@ func (x *SetDesired) GetSpareRest() bool {
 		return x.SpareRest
 	}
 	return false
+}
+
+func (x *SetDesired) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 type UpdateTaskStatus struct {
@@ -5286,14 +5295,15 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
 	"AssignTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"\x92\x01\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"\xb4\x01\n" +
 	"\n" +
 	"SetDesired\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x123\n" +
 	"\adesired\x18\x02 \x01(\x0e2\x19.swarmnet.v1.DesiredStateR\adesired\x12\x12\n" +
 	"\x04note\x18\x03 \x01(\tR\x04note\x12'\n" +
 	"\n" +
-	"spare_rest\x18\x04 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\tspareRest\"\xb0\x01\n" +
+	"spare_rest\x18\x04 \x01(\bB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\tspareRest\x12 \n" +
+	"\x06reason\x18\x05 \x01(\tB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x06reason\"\xb0\x01\n" +
 	"\x10UpdateTaskStatus\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12/\n" +
 	"\x06status\x18\x02 \x01(\v2\x17.swarmnet.v1.TaskStatusR\x06status\x12\x12\n" +

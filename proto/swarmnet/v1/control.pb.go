@@ -250,22 +250,71 @@ func (x *RebalanceServicesResponse) GetServices() []*Service {
 	return nil
 }
 
-// TaskMove is a task that a rebalance replaces.
+type PreviewDrainResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's tasks, without those of global services.
+	Moves         []*TaskMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewDrainResponse) Reset() {
+	*x = PreviewDrainResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewDrainResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewDrainResponse) ProtoMessage() {}
+
+func (x *PreviewDrainResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewDrainResponse.ProtoReflect.Descriptor instead.
+func (*PreviewDrainResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PreviewDrainResponse) GetMoves() []*TaskMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+// TaskMove is a task that a rebalance or a drain replaces.
 type TaskMove struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// SERVICE.SLOT.
 	Slot string `protobuf:"bytes,1,opt,name=slot,proto3" json:"slot,omitempty"`
 	// Name of the task's node.
 	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	// Name of the node that would get its successor now.
-	To            string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// Name of the node that would get its successor now. Empty if none can.
+	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// Why no node can take the successor.
+	Obstacle string `protobuf:"bytes,4,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// The obstacle for programs.
+	Cause         *Cause `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskMove) Reset() {
 	*x = TaskMove{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -277,7 +326,7 @@ func (x *TaskMove) String() string {
 func (*TaskMove) ProtoMessage() {}
 
 func (x *TaskMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -290,7 +339,7 @@ func (x *TaskMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskMove.ProtoReflect.Descriptor instead.
 func (*TaskMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TaskMove) GetSlot() string {
@@ -314,6 +363,20 @@ func (x *TaskMove) GetTo() string {
 	return ""
 }
 
+func (x *TaskMove) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *TaskMove) GetCause() *Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 type GetClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -322,7 +385,7 @@ type GetClusterRequest struct {
 
 func (x *GetClusterRequest) Reset() {
 	*x = GetClusterRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -334,7 +397,7 @@ func (x *GetClusterRequest) String() string {
 func (*GetClusterRequest) ProtoMessage() {}
 
 func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -347,7 +410,7 @@ func (x *GetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{6}
 }
 
 type UpdateClusterRequest struct {
@@ -365,7 +428,7 @@ type UpdateClusterRequest struct {
 
 func (x *UpdateClusterRequest) Reset() {
 	*x = UpdateClusterRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +440,7 @@ func (x *UpdateClusterRequest) String() string {
 func (*UpdateClusterRequest) ProtoMessage() {}
 
 func (x *UpdateClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +453,7 @@ func (x *UpdateClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateClusterRequest.ProtoReflect.Descriptor instead.
 func (*UpdateClusterRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UpdateClusterRequest) GetSpec() *ClusterSpec {
@@ -429,7 +492,7 @@ type CreateJoinTokenRequest struct {
 
 func (x *CreateJoinTokenRequest) Reset() {
 	*x = CreateJoinTokenRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +504,7 @@ func (x *CreateJoinTokenRequest) String() string {
 func (*CreateJoinTokenRequest) ProtoMessage() {}
 
 func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +517,7 @@ func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateJoinTokenRequest) GetRole() Role {
@@ -490,7 +553,7 @@ type CreateJoinTokenResponse struct {
 
 func (x *CreateJoinTokenResponse) Reset() {
 	*x = CreateJoinTokenResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +565,7 @@ func (x *CreateJoinTokenResponse) String() string {
 func (*CreateJoinTokenResponse) ProtoMessage() {}
 
 func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +578,7 @@ func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateJoinTokenResponse) GetToken() string {
@@ -540,7 +603,7 @@ type ListJoinTokensRequest struct {
 
 func (x *ListJoinTokensRequest) Reset() {
 	*x = ListJoinTokensRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +615,7 @@ func (x *ListJoinTokensRequest) String() string {
 func (*ListJoinTokensRequest) ProtoMessage() {}
 
 func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +628,7 @@ func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 type ListJoinTokensResponse struct {
@@ -580,7 +643,7 @@ type ListJoinTokensResponse struct {
 
 func (x *ListJoinTokensResponse) Reset() {
 	*x = ListJoinTokensResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +655,7 @@ func (x *ListJoinTokensResponse) String() string {
 func (*ListJoinTokensResponse) ProtoMessage() {}
 
 func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +668,7 @@ func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListJoinTokensResponse) GetTokens() []*LimitedToken {
@@ -630,7 +693,7 @@ type RemoveJoinTokenResponse struct {
 
 func (x *RemoveJoinTokenResponse) Reset() {
 	*x = RemoveJoinTokenResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +705,7 @@ func (x *RemoveJoinTokenResponse) String() string {
 func (*RemoveJoinTokenResponse) ProtoMessage() {}
 
 func (x *RemoveJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +718,7 @@ func (x *RemoveJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*RemoveJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 type GetJoinTokenRequest struct {
@@ -670,7 +733,7 @@ type GetJoinTokenRequest struct {
 
 func (x *GetJoinTokenRequest) Reset() {
 	*x = GetJoinTokenRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -682,7 +745,7 @@ func (x *GetJoinTokenRequest) String() string {
 func (*GetJoinTokenRequest) ProtoMessage() {}
 
 func (x *GetJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -695,7 +758,7 @@ func (x *GetJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*GetJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetJoinTokenRequest) GetRole() Role {
@@ -722,7 +785,7 @@ type GetJoinTokenResponse struct {
 
 func (x *GetJoinTokenResponse) Reset() {
 	*x = GetJoinTokenResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +797,7 @@ func (x *GetJoinTokenResponse) String() string {
 func (*GetJoinTokenResponse) ProtoMessage() {}
 
 func (x *GetJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +810,7 @@ func (x *GetJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*GetJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetJoinTokenResponse) GetToken() string {
@@ -782,7 +845,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -794,7 +857,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -807,7 +870,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -885,7 +948,7 @@ type ManagerStatus struct {
 
 func (x *ManagerStatus) Reset() {
 	*x = ManagerStatus{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +960,7 @@ func (x *ManagerStatus) String() string {
 func (*ManagerStatus) ProtoMessage() {}
 
 func (x *ManagerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +973,7 @@ func (x *ManagerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerStatus.ProtoReflect.Descriptor instead.
 func (*ManagerStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ManagerStatus) GetNode() string {
@@ -964,7 +1027,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1039,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1052,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -1036,7 +1099,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1111,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1124,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UpdateNodeRequest) GetRef() string {
@@ -1104,7 +1167,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1179,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1192,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveNodeRequest) GetRef() string {
@@ -1154,7 +1217,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1229,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1242,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 type CreateNetworkRequest struct {
@@ -1192,7 +1255,7 @@ type CreateNetworkRequest struct {
 
 func (x *CreateNetworkRequest) Reset() {
 	*x = CreateNetworkRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1267,7 @@ func (x *CreateNetworkRequest) String() string {
 func (*CreateNetworkRequest) ProtoMessage() {}
 
 func (x *CreateNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1280,7 @@ func (x *CreateNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNetworkRequest.ProtoReflect.Descriptor instead.
 func (*CreateNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateNetworkRequest) GetSpec() *NetworkSpec {
@@ -1246,7 +1309,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1321,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1334,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListNetworksRequest) GetPageSize() uint32 {
@@ -1325,7 +1388,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1400,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1413,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*Network {
@@ -1400,7 +1463,7 @@ type NetworkStatus struct {
 
 func (x *NetworkStatus) Reset() {
 	*x = NetworkStatus{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1412,7 +1475,7 @@ func (x *NetworkStatus) String() string {
 func (*NetworkStatus) ProtoMessage() {}
 
 func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1425,7 +1488,7 @@ func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
 func (*NetworkStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NetworkStatus) GetNetwork() string {
@@ -1480,7 +1543,7 @@ type UpdateNetworkRequest struct {
 
 func (x *UpdateNetworkRequest) Reset() {
 	*x = UpdateNetworkRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1492,7 +1555,7 @@ func (x *UpdateNetworkRequest) String() string {
 func (*UpdateNetworkRequest) ProtoMessage() {}
 
 func (x *UpdateNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1505,7 +1568,7 @@ func (x *UpdateNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNetworkRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateNetworkRequest) GetRef() string {
@@ -1544,7 +1607,7 @@ type RemoveNetworkResponse struct {
 
 func (x *RemoveNetworkResponse) Reset() {
 	*x = RemoveNetworkResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1619,7 @@ func (x *RemoveNetworkResponse) String() string {
 func (*RemoveNetworkResponse) ProtoMessage() {}
 
 func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1632,7 @@ func (x *RemoveNetworkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNetworkResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNetworkResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 type CreateFloatingAddressRequest struct {
@@ -1582,7 +1645,7 @@ type CreateFloatingAddressRequest struct {
 
 func (x *CreateFloatingAddressRequest) Reset() {
 	*x = CreateFloatingAddressRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1657,7 @@ func (x *CreateFloatingAddressRequest) String() string {
 func (*CreateFloatingAddressRequest) ProtoMessage() {}
 
 func (x *CreateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1670,7 @@ func (x *CreateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateFloatingAddressRequest.ProtoReflect.Descriptor instead.
 func (*CreateFloatingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateFloatingAddressRequest) GetSpec() *FloatingSpec {
@@ -1625,7 +1688,7 @@ type ListFloatingAddressesRequest struct {
 
 func (x *ListFloatingAddressesRequest) Reset() {
 	*x = ListFloatingAddressesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1700,7 @@ func (x *ListFloatingAddressesRequest) String() string {
 func (*ListFloatingAddressesRequest) ProtoMessage() {}
 
 func (x *ListFloatingAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1713,7 @@ func (x *ListFloatingAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFloatingAddressesRequest.ProtoReflect.Descriptor instead.
 func (*ListFloatingAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 type ListFloatingAddressesResponse struct {
@@ -1665,7 +1728,7 @@ type ListFloatingAddressesResponse struct {
 
 func (x *ListFloatingAddressesResponse) Reset() {
 	*x = ListFloatingAddressesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1740,7 @@ func (x *ListFloatingAddressesResponse) String() string {
 func (*ListFloatingAddressesResponse) ProtoMessage() {}
 
 func (x *ListFloatingAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1753,7 @@ func (x *ListFloatingAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFloatingAddressesResponse.ProtoReflect.Descriptor instead.
 func (*ListFloatingAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListFloatingAddressesResponse) GetAddresses() []*FloatingAddress {
@@ -1723,7 +1786,7 @@ type UpdateFloatingAddressRequest struct {
 
 func (x *UpdateFloatingAddressRequest) Reset() {
 	*x = UpdateFloatingAddressRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1798,7 @@ func (x *UpdateFloatingAddressRequest) String() string {
 func (*UpdateFloatingAddressRequest) ProtoMessage() {}
 
 func (x *UpdateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1811,7 @@ func (x *UpdateFloatingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloatingAddressRequest.ProtoReflect.Descriptor instead.
 func (*UpdateFloatingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpdateFloatingAddressRequest) GetRef() string {
@@ -1791,7 +1854,7 @@ type MoveFloatingAddressRequest struct {
 
 func (x *MoveFloatingAddressRequest) Reset() {
 	*x = MoveFloatingAddressRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +1866,7 @@ func (x *MoveFloatingAddressRequest) String() string {
 func (*MoveFloatingAddressRequest) ProtoMessage() {}
 
 func (x *MoveFloatingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +1879,7 @@ func (x *MoveFloatingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloatingAddressRequest.ProtoReflect.Descriptor instead.
 func (*MoveFloatingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MoveFloatingAddressRequest) GetRef() string {
@@ -1841,7 +1904,7 @@ type RemoveFloatingAddressResponse struct {
 
 func (x *RemoveFloatingAddressResponse) Reset() {
 	*x = RemoveFloatingAddressResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1853,7 +1916,7 @@ func (x *RemoveFloatingAddressResponse) String() string {
 func (*RemoveFloatingAddressResponse) ProtoMessage() {}
 
 func (x *RemoveFloatingAddressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1866,7 +1929,7 @@ func (x *RemoveFloatingAddressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFloatingAddressResponse.ProtoReflect.Descriptor instead.
 func (*RemoveFloatingAddressResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 type CreateServiceRequest struct {
@@ -1886,7 +1949,7 @@ type CreateServiceRequest struct {
 
 func (x *CreateServiceRequest) Reset() {
 	*x = CreateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +1961,7 @@ func (x *CreateServiceRequest) String() string {
 func (*CreateServiceRequest) ProtoMessage() {}
 
 func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +1974,7 @@ func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateServiceRequest.ProtoReflect.Descriptor instead.
 func (*CreateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateServiceRequest) GetSpec() *ServiceSpec {
@@ -1959,7 +2022,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2034,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2047,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateServiceRequest) GetRef() string {
@@ -2036,7 +2099,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2111,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2124,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -2120,7 +2183,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2195,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2208,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListServicesResponse) GetServices() []*Service {
@@ -2181,7 +2244,7 @@ type WaitServiceRequest struct {
 
 func (x *WaitServiceRequest) Reset() {
 	*x = WaitServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2256,7 @@ func (x *WaitServiceRequest) String() string {
 func (*WaitServiceRequest) ProtoMessage() {}
 
 func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2269,7 @@ func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitServiceRequest.ProtoReflect.Descriptor instead.
 func (*WaitServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WaitServiceRequest) GetRef() string {
@@ -2231,7 +2294,7 @@ type RemoveServiceResponse struct {
 
 func (x *RemoveServiceResponse) Reset() {
 	*x = RemoveServiceResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2306,7 @@ func (x *RemoveServiceResponse) String() string {
 func (*RemoveServiceResponse) ProtoMessage() {}
 
 func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2319,7 @@ func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServiceResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 type CheckChangesRequest struct {
@@ -2279,7 +2342,7 @@ type CheckChangesRequest struct {
 
 func (x *CheckChangesRequest) Reset() {
 	*x = CheckChangesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2354,7 @@ func (x *CheckChangesRequest) String() string {
 func (*CheckChangesRequest) ProtoMessage() {}
 
 func (x *CheckChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2367,7 @@ func (x *CheckChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckChangesRequest.ProtoReflect.Descriptor instead.
 func (*CheckChangesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CheckChangesRequest) GetCall() isCheckChangesRequest_Call {
@@ -2440,7 +2503,7 @@ type CheckChangesResponse struct {
 
 func (x *CheckChangesResponse) Reset() {
 	*x = CheckChangesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2515,7 @@ func (x *CheckChangesResponse) String() string {
 func (*CheckChangesResponse) ProtoMessage() {}
 
 func (x *CheckChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2528,7 @@ func (x *CheckChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckChangesResponse.ProtoReflect.Descriptor instead.
 func (*CheckChangesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckChangesResponse) GetRefused() []*RefusedCall {
@@ -2488,7 +2551,7 @@ type RefusedCall struct {
 
 func (x *RefusedCall) Reset() {
 	*x = RefusedCall{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +2563,7 @@ func (x *RefusedCall) String() string {
 func (*RefusedCall) ProtoMessage() {}
 
 func (x *RefusedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +2576,7 @@ func (x *RefusedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedCall.ProtoReflect.Descriptor instead.
 func (*RefusedCall) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RefusedCall) GetIndex() uint32 {
@@ -2548,7 +2611,7 @@ type ServiceLogsRequest struct {
 
 func (x *ServiceLogsRequest) Reset() {
 	*x = ServiceLogsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2560,7 +2623,7 @@ func (x *ServiceLogsRequest) String() string {
 func (*ServiceLogsRequest) ProtoMessage() {}
 
 func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2573,7 +2636,7 @@ func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ServiceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ServiceLogsRequest) GetService() string {
@@ -2636,7 +2699,7 @@ type ServiceLogLine struct {
 
 func (x *ServiceLogLine) Reset() {
 	*x = ServiceLogLine{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2711,7 @@ func (x *ServiceLogLine) String() string {
 func (*ServiceLogLine) ProtoMessage() {}
 
 func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2724,7 @@ func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogLine.ProtoReflect.Descriptor instead.
 func (*ServiceLogLine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ServiceLogLine) GetTask() string {
@@ -2748,7 +2811,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +2823,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +2836,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListTasksRequest) GetService() string {
@@ -2855,7 +2918,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2867,7 +2930,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2880,7 +2943,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2926,7 +2989,7 @@ type ListEndpointsRequest struct {
 
 func (x *ListEndpointsRequest) Reset() {
 	*x = ListEndpointsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2938,7 +3001,7 @@ func (x *ListEndpointsRequest) String() string {
 func (*ListEndpointsRequest) ProtoMessage() {}
 
 func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +3014,7 @@ func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsRequest.ProtoReflect.Descriptor instead.
 func (*ListEndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListEndpointsRequest) GetNetwork() string {
@@ -2989,7 +3052,7 @@ type ListEndpointsResponse struct {
 
 func (x *ListEndpointsResponse) Reset() {
 	*x = ListEndpointsResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3001,7 +3064,7 @@ func (x *ListEndpointsResponse) String() string {
 func (*ListEndpointsResponse) ProtoMessage() {}
 
 func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3014,7 +3077,7 @@ func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsResponse.ProtoReflect.Descriptor instead.
 func (*ListEndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListEndpointsResponse) GetEndpoints() []*Endpoint {
@@ -3063,7 +3126,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3075,7 +3138,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3088,7 +3151,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EventsRequest) GetSince() uint64 {
@@ -3183,7 +3246,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3258,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3271,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Event) GetRevision() uint64 {
@@ -3440,7 +3503,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3515,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3528,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FieldChange) GetField() string {
@@ -3506,11 +3569,15 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"z\n" +
 	"\x19RebalanceServicesResponse\x12+\n" +
 	"\x05moves\x18\x01 \x03(\v2\x15.swarmnet.v1.TaskMoveR\x05moves\x120\n" +
-	"\bservices\x18\x02 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\"B\n" +
+	"\bservices\x18\x02 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\"C\n" +
+	"\x14PreviewDrainResponse\x12+\n" +
+	"\x05moves\x18\x01 \x03(\v2\x15.swarmnet.v1.TaskMoveR\x05moves\"\x88\x01\n" +
 	"\bTaskMove\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"\x13\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12\x1a\n" +
+	"\bobstacle\x18\x04 \x01(\tR\bobstacle\x12(\n" +
+	"\x05cause\x18\x05 \x01(\v2\x12.swarmnet.v1.CauseR\x05cause\"\x13\n" +
 	"\x11GetClusterRequest\"\x9b\x01\n" +
 	"\x14UpdateClusterRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x18\n" +
@@ -3736,7 +3803,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\xbd\x1f\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\x93 \n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -3751,7 +3818,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"UpdateNode\x12\x1e.swarmnet.v1.UpdateNodeRequest\x1a\x11.swarmnet.v1.Node\"\x05\x8a\xb5\x18\x01\x04\x12?\n" +
 	"\vConfirmNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x11.swarmnet.v1.Node\"\x05\x8a\xb5\x18\x01\x04\x12T\n" +
 	"\n" +
-	"RemoveNode\x12\x1e.swarmnet.v1.RemoveNodeRequest\x1a\x1f.swarmnet.v1.RemoveNodeResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
+	"RemoveNode\x12\x1e.swarmnet.v1.RemoveNodeRequest\x1a\x1f.swarmnet.v1.RemoveNodeResponse\"\x05\x8a\xb5\x18\x01\x04\x12T\n" +
+	"\fPreviewDrain\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.PreviewDrainResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\bDiffNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x15.swarmnet.v1.NodeDiff\"\n" +
 	"\x8a\xb5\x18\x02\x04\x03е\x18\x01\x12S\n" +
 	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
@@ -3802,262 +3870,268 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ObjectRef)(nil),                     // 0: swarmnet.v1.ObjectRef
 	(*ReleaseSlotRequest)(nil),            // 1: swarmnet.v1.ReleaseSlotRequest
 	(*RebalanceServicesRequest)(nil),      // 2: swarmnet.v1.RebalanceServicesRequest
 	(*RebalanceServicesResponse)(nil),     // 3: swarmnet.v1.RebalanceServicesResponse
-	(*TaskMove)(nil),                      // 4: swarmnet.v1.TaskMove
-	(*GetClusterRequest)(nil),             // 5: swarmnet.v1.GetClusterRequest
-	(*UpdateClusterRequest)(nil),          // 6: swarmnet.v1.UpdateClusterRequest
-	(*CreateJoinTokenRequest)(nil),        // 7: swarmnet.v1.CreateJoinTokenRequest
-	(*CreateJoinTokenResponse)(nil),       // 8: swarmnet.v1.CreateJoinTokenResponse
-	(*ListJoinTokensRequest)(nil),         // 9: swarmnet.v1.ListJoinTokensRequest
-	(*ListJoinTokensResponse)(nil),        // 10: swarmnet.v1.ListJoinTokensResponse
-	(*RemoveJoinTokenResponse)(nil),       // 11: swarmnet.v1.RemoveJoinTokenResponse
-	(*GetJoinTokenRequest)(nil),           // 12: swarmnet.v1.GetJoinTokenRequest
-	(*GetJoinTokenResponse)(nil),          // 13: swarmnet.v1.GetJoinTokenResponse
-	(*ListNodesRequest)(nil),              // 14: swarmnet.v1.ListNodesRequest
-	(*ManagerStatus)(nil),                 // 15: swarmnet.v1.ManagerStatus
-	(*ListNodesResponse)(nil),             // 16: swarmnet.v1.ListNodesResponse
-	(*UpdateNodeRequest)(nil),             // 17: swarmnet.v1.UpdateNodeRequest
-	(*RemoveNodeRequest)(nil),             // 18: swarmnet.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),            // 19: swarmnet.v1.RemoveNodeResponse
-	(*CreateNetworkRequest)(nil),          // 20: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),           // 21: swarmnet.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),          // 22: swarmnet.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),                 // 23: swarmnet.v1.NetworkStatus
-	(*UpdateNetworkRequest)(nil),          // 24: swarmnet.v1.UpdateNetworkRequest
-	(*RemoveNetworkResponse)(nil),         // 25: swarmnet.v1.RemoveNetworkResponse
-	(*CreateFloatingAddressRequest)(nil),  // 26: swarmnet.v1.CreateFloatingAddressRequest
-	(*ListFloatingAddressesRequest)(nil),  // 27: swarmnet.v1.ListFloatingAddressesRequest
-	(*ListFloatingAddressesResponse)(nil), // 28: swarmnet.v1.ListFloatingAddressesResponse
-	(*UpdateFloatingAddressRequest)(nil),  // 29: swarmnet.v1.UpdateFloatingAddressRequest
-	(*MoveFloatingAddressRequest)(nil),    // 30: swarmnet.v1.MoveFloatingAddressRequest
-	(*RemoveFloatingAddressResponse)(nil), // 31: swarmnet.v1.RemoveFloatingAddressResponse
-	(*CreateServiceRequest)(nil),          // 32: swarmnet.v1.CreateServiceRequest
-	(*UpdateServiceRequest)(nil),          // 33: swarmnet.v1.UpdateServiceRequest
-	(*ListServicesRequest)(nil),           // 34: swarmnet.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),          // 35: swarmnet.v1.ListServicesResponse
-	(*WaitServiceRequest)(nil),            // 36: swarmnet.v1.WaitServiceRequest
-	(*RemoveServiceResponse)(nil),         // 37: swarmnet.v1.RemoveServiceResponse
-	(*CheckChangesRequest)(nil),           // 38: swarmnet.v1.CheckChangesRequest
-	(*CheckChangesResponse)(nil),          // 39: swarmnet.v1.CheckChangesResponse
-	(*RefusedCall)(nil),                   // 40: swarmnet.v1.RefusedCall
-	(*ServiceLogsRequest)(nil),            // 41: swarmnet.v1.ServiceLogsRequest
-	(*ServiceLogLine)(nil),                // 42: swarmnet.v1.ServiceLogLine
-	(*ListTasksRequest)(nil),              // 43: swarmnet.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),             // 44: swarmnet.v1.ListTasksResponse
-	(*ListEndpointsRequest)(nil),          // 45: swarmnet.v1.ListEndpointsRequest
-	(*ListEndpointsResponse)(nil),         // 46: swarmnet.v1.ListEndpointsResponse
-	(*EventsRequest)(nil),                 // 47: swarmnet.v1.EventsRequest
-	(*Event)(nil),                         // 48: swarmnet.v1.Event
-	(*FieldChange)(nil),                   // 49: swarmnet.v1.FieldChange
-	nil,                                   // 50: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*Service)(nil),                       // 51: swarmnet.v1.Service
-	(*ClusterSpec)(nil),                   // 52: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),         // 53: google.protobuf.FieldMask
-	(Role)(0),                             // 54: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),           // 55: google.protobuf.Duration
-	(*LimitedToken)(nil),                  // 56: swarmnet.v1.LimitedToken
-	(Availability)(0),                     // 57: swarmnet.v1.Availability
-	(NodeState)(0),                        // 58: swarmnet.v1.NodeState
-	(*Node)(nil),                          // 59: swarmnet.v1.Node
-	(*NodeSpec)(nil),                      // 60: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),                   // 61: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                       // 62: swarmnet.v1.Network
-	(*IPAMConfig)(nil),                    // 63: swarmnet.v1.IPAMConfig
-	(*Prefix)(nil),                        // 64: swarmnet.v1.Prefix
-	(*FloatingSpec)(nil),                  // 65: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),               // 66: swarmnet.v1.FloatingAddress
-	(*ServiceSpec)(nil),                   // 67: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),                 // 68: swarmnet.v1.RegistryLogin
-	(ServiceMode)(0),                      // 69: swarmnet.v1.ServiceMode
-	(*PutSecretRequest)(nil),              // 70: swarmnet.v1.PutSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 71: swarmnet.v1.SetServiceLoginRequest
-	(*timestamppb.Timestamp)(nil),         // 72: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 73: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 74: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 75: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 76: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 77: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 78: swarmnet.v1.Origin
-	(*Sandbox)(nil),                       // 79: swarmnet.v1.Sandbox
-	(*ListClusterVolumesRequest)(nil),     // 80: swarmnet.v1.ListClusterVolumesRequest
-	(*ForgetVolumeRequest)(nil),           // 81: swarmnet.v1.ForgetVolumeRequest
-	(*FindPathsRequest)(nil),              // 82: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 83: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 84: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 85: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 86: swarmnet.v1.NodeDiff
-	(*ListClusterVolumesResponse)(nil),    // 87: swarmnet.v1.ListClusterVolumesResponse
-	(*ForgetVolumeResponse)(nil),          // 88: swarmnet.v1.ForgetVolumeResponse
-	(*FindPathsResponse)(nil),             // 89: swarmnet.v1.FindPathsResponse
-	(*PutSecretResponse)(nil),             // 90: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 91: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 92: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 93: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 94: swarmnet.v1.SetServiceLoginResponse
+	(*PreviewDrainResponse)(nil),          // 4: swarmnet.v1.PreviewDrainResponse
+	(*TaskMove)(nil),                      // 5: swarmnet.v1.TaskMove
+	(*GetClusterRequest)(nil),             // 6: swarmnet.v1.GetClusterRequest
+	(*UpdateClusterRequest)(nil),          // 7: swarmnet.v1.UpdateClusterRequest
+	(*CreateJoinTokenRequest)(nil),        // 8: swarmnet.v1.CreateJoinTokenRequest
+	(*CreateJoinTokenResponse)(nil),       // 9: swarmnet.v1.CreateJoinTokenResponse
+	(*ListJoinTokensRequest)(nil),         // 10: swarmnet.v1.ListJoinTokensRequest
+	(*ListJoinTokensResponse)(nil),        // 11: swarmnet.v1.ListJoinTokensResponse
+	(*RemoveJoinTokenResponse)(nil),       // 12: swarmnet.v1.RemoveJoinTokenResponse
+	(*GetJoinTokenRequest)(nil),           // 13: swarmnet.v1.GetJoinTokenRequest
+	(*GetJoinTokenResponse)(nil),          // 14: swarmnet.v1.GetJoinTokenResponse
+	(*ListNodesRequest)(nil),              // 15: swarmnet.v1.ListNodesRequest
+	(*ManagerStatus)(nil),                 // 16: swarmnet.v1.ManagerStatus
+	(*ListNodesResponse)(nil),             // 17: swarmnet.v1.ListNodesResponse
+	(*UpdateNodeRequest)(nil),             // 18: swarmnet.v1.UpdateNodeRequest
+	(*RemoveNodeRequest)(nil),             // 19: swarmnet.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),            // 20: swarmnet.v1.RemoveNodeResponse
+	(*CreateNetworkRequest)(nil),          // 21: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),           // 22: swarmnet.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),          // 23: swarmnet.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),                 // 24: swarmnet.v1.NetworkStatus
+	(*UpdateNetworkRequest)(nil),          // 25: swarmnet.v1.UpdateNetworkRequest
+	(*RemoveNetworkResponse)(nil),         // 26: swarmnet.v1.RemoveNetworkResponse
+	(*CreateFloatingAddressRequest)(nil),  // 27: swarmnet.v1.CreateFloatingAddressRequest
+	(*ListFloatingAddressesRequest)(nil),  // 28: swarmnet.v1.ListFloatingAddressesRequest
+	(*ListFloatingAddressesResponse)(nil), // 29: swarmnet.v1.ListFloatingAddressesResponse
+	(*UpdateFloatingAddressRequest)(nil),  // 30: swarmnet.v1.UpdateFloatingAddressRequest
+	(*MoveFloatingAddressRequest)(nil),    // 31: swarmnet.v1.MoveFloatingAddressRequest
+	(*RemoveFloatingAddressResponse)(nil), // 32: swarmnet.v1.RemoveFloatingAddressResponse
+	(*CreateServiceRequest)(nil),          // 33: swarmnet.v1.CreateServiceRequest
+	(*UpdateServiceRequest)(nil),          // 34: swarmnet.v1.UpdateServiceRequest
+	(*ListServicesRequest)(nil),           // 35: swarmnet.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),          // 36: swarmnet.v1.ListServicesResponse
+	(*WaitServiceRequest)(nil),            // 37: swarmnet.v1.WaitServiceRequest
+	(*RemoveServiceResponse)(nil),         // 38: swarmnet.v1.RemoveServiceResponse
+	(*CheckChangesRequest)(nil),           // 39: swarmnet.v1.CheckChangesRequest
+	(*CheckChangesResponse)(nil),          // 40: swarmnet.v1.CheckChangesResponse
+	(*RefusedCall)(nil),                   // 41: swarmnet.v1.RefusedCall
+	(*ServiceLogsRequest)(nil),            // 42: swarmnet.v1.ServiceLogsRequest
+	(*ServiceLogLine)(nil),                // 43: swarmnet.v1.ServiceLogLine
+	(*ListTasksRequest)(nil),              // 44: swarmnet.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),             // 45: swarmnet.v1.ListTasksResponse
+	(*ListEndpointsRequest)(nil),          // 46: swarmnet.v1.ListEndpointsRequest
+	(*ListEndpointsResponse)(nil),         // 47: swarmnet.v1.ListEndpointsResponse
+	(*EventsRequest)(nil),                 // 48: swarmnet.v1.EventsRequest
+	(*Event)(nil),                         // 49: swarmnet.v1.Event
+	(*FieldChange)(nil),                   // 50: swarmnet.v1.FieldChange
+	nil,                                   // 51: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                       // 52: swarmnet.v1.Service
+	(*Cause)(nil),                         // 53: swarmnet.v1.Cause
+	(*ClusterSpec)(nil),                   // 54: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),         // 55: google.protobuf.FieldMask
+	(Role)(0),                             // 56: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),           // 57: google.protobuf.Duration
+	(*LimitedToken)(nil),                  // 58: swarmnet.v1.LimitedToken
+	(Availability)(0),                     // 59: swarmnet.v1.Availability
+	(NodeState)(0),                        // 60: swarmnet.v1.NodeState
+	(*Node)(nil),                          // 61: swarmnet.v1.Node
+	(*NodeSpec)(nil),                      // 62: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),                   // 63: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                       // 64: swarmnet.v1.Network
+	(*IPAMConfig)(nil),                    // 65: swarmnet.v1.IPAMConfig
+	(*Prefix)(nil),                        // 66: swarmnet.v1.Prefix
+	(*FloatingSpec)(nil),                  // 67: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 68: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 69: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 70: swarmnet.v1.RegistryLogin
+	(ServiceMode)(0),                      // 71: swarmnet.v1.ServiceMode
+	(*PutSecretRequest)(nil),              // 72: swarmnet.v1.PutSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 73: swarmnet.v1.SetServiceLoginRequest
+	(*timestamppb.Timestamp)(nil),         // 74: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 75: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 76: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 77: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 78: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 79: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 80: swarmnet.v1.Origin
+	(*Sandbox)(nil),                       // 81: swarmnet.v1.Sandbox
+	(*ListClusterVolumesRequest)(nil),     // 82: swarmnet.v1.ListClusterVolumesRequest
+	(*ForgetVolumeRequest)(nil),           // 83: swarmnet.v1.ForgetVolumeRequest
+	(*FindPathsRequest)(nil),              // 84: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 85: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 86: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 87: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 88: swarmnet.v1.NodeDiff
+	(*ListClusterVolumesResponse)(nil),    // 89: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 90: swarmnet.v1.ForgetVolumeResponse
+	(*FindPathsResponse)(nil),             // 91: swarmnet.v1.FindPathsResponse
+	(*PutSecretResponse)(nil),             // 92: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 93: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 94: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 95: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 96: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
-	4,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
-	51,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
-	52,  // 2: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	53,  // 3: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	54,  // 4: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	55,  // 5: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	56,  // 6: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	56,  // 7: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	50,  // 8: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	54,  // 9: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	54,  // 10: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	57,  // 11: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	58,  // 12: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	59,  // 13: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
-	15,  // 14: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	60,  // 15: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	53,  // 16: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	61,  // 17: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	62,  // 18: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	23,  // 19: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
-	63,  // 20: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
-	64,  // 21: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
-	65,  // 22: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	66,  // 23: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	65,  // 24: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	53,  // 25: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	67,  // 26: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	68,  // 27: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	67,  // 28: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
-	67,  // 29: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	53,  // 30: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	69,  // 31: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	51,  // 32: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	55,  // 33: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	20,  // 34: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
-	24,  // 35: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	70,  // 36: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
-	32,  // 37: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
-	33,  // 38: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	71,  // 39: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
-	0,   // 40: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
-	40,  // 41: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	72,  // 42: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	72,  // 43: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	73,  // 44: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	74,  // 45: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	75,  // 46: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	76,  // 47: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	76,  // 48: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	72,  // 49: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	72,  // 50: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	72,  // 51: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	77,  // 52: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	59,  // 53: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	62,  // 54: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	51,  // 55: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	75,  // 56: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	76,  // 57: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	66,  // 58: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	78,  // 59: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	49,  // 60: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	79,  // 61: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	5,   // 62: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	6,   // 63: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	7,   // 64: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	9,   // 65: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 66: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	12,  // 67: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	14,  // 68: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 69: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	17,  // 70: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 71: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 72: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 73: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	20,  // 74: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	21,  // 75: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 76: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	24,  // 77: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 78: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	32,  // 79: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	33,  // 80: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,   // 81: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	80,  // 82: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	81,  // 83: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	82,  // 84: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 85: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 86: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	34,  // 87: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 88: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	36,  // 89: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 90: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	26,  // 91: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	27,  // 92: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 93: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	29,  // 94: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	30,  // 95: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 96: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	70,  // 97: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	83,  // 98: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	84,  // 99: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	85,  // 100: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	71,  // 101: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	38,  // 102: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	41,  // 103: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	43,  // 104: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	45,  // 105: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	47,  // 106: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	77,  // 107: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	77,  // 108: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	8,   // 109: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	10,  // 110: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	11,  // 111: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	13,  // 112: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	16,  // 113: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	59,  // 114: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	59,  // 115: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	59,  // 116: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	19,  // 117: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	86,  // 118: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	62,  // 119: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	22,  // 120: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	62,  // 121: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	62,  // 122: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	25,  // 123: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	51,  // 124: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	51,  // 125: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	51,  // 126: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	87,  // 127: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	88,  // 128: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	89,  // 129: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 130: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	51,  // 131: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	35,  // 132: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	51,  // 133: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	51,  // 134: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	37,  // 135: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	66,  // 136: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	28,  // 137: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	66,  // 138: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	66,  // 139: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	66,  // 140: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	31,  // 141: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	90,  // 142: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	91,  // 143: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	92,  // 144: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	93,  // 145: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	94,  // 146: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	39,  // 147: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	42,  // 148: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	44,  // 149: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	46,  // 150: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	48,  // 151: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	107, // [107:152] is the sub-list for method output_type
-	62,  // [62:107] is the sub-list for method input_type
-	62,  // [62:62] is the sub-list for extension type_name
-	62,  // [62:62] is the sub-list for extension extendee
-	0,   // [0:62] is the sub-list for field type_name
+	5,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
+	52,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	5,   // 2: swarmnet.v1.PreviewDrainResponse.moves:type_name -> swarmnet.v1.TaskMove
+	53,  // 3: swarmnet.v1.TaskMove.cause:type_name -> swarmnet.v1.Cause
+	54,  // 4: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	55,  // 5: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	56,  // 6: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	57,  // 7: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	58,  // 8: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	58,  // 9: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	51,  // 10: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	56,  // 11: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	56,  // 12: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	59,  // 13: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	60,  // 14: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	61,  // 15: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	16,  // 16: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
+	62,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	55,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	63,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	64,  // 20: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	24,  // 21: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
+	65,  // 22: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
+	66,  // 23: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
+	67,  // 24: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	68,  // 25: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	67,  // 26: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	55,  // 27: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	69,  // 28: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	70,  // 29: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	69,  // 30: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
+	69,  // 31: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	55,  // 32: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	71,  // 33: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	52,  // 34: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	57,  // 35: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	21,  // 36: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
+	25,  // 37: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
+	72,  // 38: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	33,  // 39: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
+	34,  // 40: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
+	73,  // 41: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	0,   // 42: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
+	41,  // 43: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
+	74,  // 44: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	74,  // 45: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	75,  // 46: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	76,  // 47: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	77,  // 48: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	78,  // 49: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	78,  // 50: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	74,  // 51: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	74,  // 52: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	74,  // 53: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	79,  // 54: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	61,  // 55: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	64,  // 56: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	52,  // 57: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	77,  // 58: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	78,  // 59: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	68,  // 60: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	80,  // 61: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	50,  // 62: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	81,  // 63: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	6,   // 64: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 65: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 66: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 67: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 68: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 69: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 70: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 71: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 72: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 73: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 74: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 75: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 76: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 77: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 78: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 79: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 80: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 81: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 82: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 83: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,   // 84: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	82,  // 85: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	83,  // 86: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	84,  // 87: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 88: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 89: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	35,  // 90: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 91: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	37,  // 92: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 93: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 94: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 95: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 96: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 97: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 98: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 99: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	72,  // 100: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	85,  // 101: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	86,  // 102: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	87,  // 103: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	73,  // 104: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	39,  // 105: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	42,  // 106: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	44,  // 107: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	46,  // 108: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	48,  // 109: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	79,  // 110: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	79,  // 111: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 112: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 113: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 114: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 115: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 116: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	61,  // 117: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	61,  // 118: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	61,  // 119: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 120: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 121: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	88,  // 122: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	64,  // 123: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 124: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	64,  // 125: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	64,  // 126: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 127: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	52,  // 128: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	52,  // 129: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	52,  // 130: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	89,  // 131: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	90,  // 132: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	91,  // 133: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 134: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	52,  // 135: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	36,  // 136: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	52,  // 137: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	52,  // 138: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	38,  // 139: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	68,  // 140: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 141: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	68,  // 142: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	68,  // 143: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	68,  // 144: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 145: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	92,  // 146: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	93,  // 147: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	94,  // 148: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	95,  // 149: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	96,  // 150: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	40,  // 151: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	43,  // 152: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	45,  // 153: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	47,  // 154: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	49,  // 155: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	110, // [110:156] is the sub-list for method output_type
+	64,  // [64:110] is the sub-list for method input_type
+	64,  // [64:64] is the sub-list for extension type_name
+	64,  // [64:64] is the sub-list for extension extendee
+	0,   // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -4069,7 +4143,7 @@ func file_swarmnet_v1_control_proto_init() {
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
-	file_swarmnet_v1_control_proto_msgTypes[38].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[39].OneofWrappers = []any{
 		(*CheckChangesRequest_CreateNetwork)(nil),
 		(*CheckChangesRequest_UpdateNetwork)(nil),
 		(*CheckChangesRequest_PutSecret)(nil),
@@ -4078,7 +4152,7 @@ func file_swarmnet_v1_control_proto_init() {
 		(*CheckChangesRequest_SetServiceLogin)(nil),
 		(*CheckChangesRequest_RemoveService)(nil),
 	}
-	file_swarmnet_v1_control_proto_msgTypes[48].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[49].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),
 		(*Event_Network)(nil),
@@ -4093,7 +4167,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

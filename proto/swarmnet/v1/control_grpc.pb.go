@@ -30,6 +30,7 @@ const (
 	Control_UpdateNode_FullMethodName            = "/swarmnet.v1.Control/UpdateNode"
 	Control_ConfirmNode_FullMethodName           = "/swarmnet.v1.Control/ConfirmNode"
 	Control_RemoveNode_FullMethodName            = "/swarmnet.v1.Control/RemoveNode"
+	Control_PreviewDrain_FullMethodName          = "/swarmnet.v1.Control/PreviewDrain"
 	Control_DiffNode_FullMethodName              = "/swarmnet.v1.Control/DiffNode"
 	Control_CreateNetwork_FullMethodName         = "/swarmnet.v1.Control/CreateNetwork"
 	Control_ListNetworks_FullMethodName          = "/swarmnet.v1.Control/ListNetworks"
@@ -128,6 +129,8 @@ type ControlClient interface {
 	ConfirmNode(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Node, error)
 	// RemoveNode removes a worker from the cluster. A manager must be demoted first.
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
+	// PreviewDrain tells where the tasks of a node would go if it were drained now. It changes nothing.
+	PreviewDrain(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*PreviewDrainResponse, error)
 	// DiffNode compares the kernel state of a node with the desired state. The node must be connected to a manager.
 	DiffNode(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*NodeDiff, error)
 	// CreateNetwork creates an overlay network. Its VNI and subnets are assigned after the call.
@@ -324,6 +327,16 @@ func (c *controlClient) RemoveNode(ctx context.Context, in *RemoveNodeRequest, o
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RemoveNodeResponse)
 	err := c.cc.Invoke(ctx, Control_RemoveNode_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) PreviewDrain(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*PreviewDrainResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewDrainResponse)
+	err := c.cc.Invoke(ctx, Control_PreviewDrain_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -753,6 +766,8 @@ type ControlServer interface {
 	ConfirmNode(context.Context, *ObjectRef) (*Node, error)
 	// RemoveNode removes a worker from the cluster. A manager must be demoted first.
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
+	// PreviewDrain tells where the tasks of a node would go if it were drained now. It changes nothing.
+	PreviewDrain(context.Context, *ObjectRef) (*PreviewDrainResponse, error)
 	// DiffNode compares the kernel state of a node with the desired state. The node must be connected to a manager.
 	DiffNode(context.Context, *ObjectRef) (*NodeDiff, error)
 	// CreateNetwork creates an overlay network. Its VNI and subnets are assigned after the call.
@@ -877,6 +892,9 @@ func (UnimplementedControlServer) ConfirmNode(context.Context, *ObjectRef) (*Nod
 }
 func (UnimplementedControlServer) RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveNode not implemented")
+}
+func (UnimplementedControlServer) PreviewDrain(context.Context, *ObjectRef) (*PreviewDrainResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewDrain not implemented")
 }
 func (UnimplementedControlServer) DiffNode(context.Context, *ObjectRef) (*NodeDiff, error) {
 	return nil, status.Error(codes.Unimplemented, "method DiffNode not implemented")
@@ -1195,6 +1213,24 @@ func _Control_RemoveNode_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).RemoveNode(ctx, req.(*RemoveNodeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_PreviewDrain_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObjectRef)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).PreviewDrain(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_PreviewDrain_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).PreviewDrain(ctx, req.(*ObjectRef))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1836,6 +1872,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveNode",
 			Handler:    _Control_RemoveNode_Handler,
+		},
+		{
+			MethodName: "PreviewDrain",
+			Handler:    _Control_PreviewDrain_Handler,
 		},
 		{
 			MethodName: "DiffNode",

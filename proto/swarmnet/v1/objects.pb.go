@@ -6169,7 +6169,9 @@ type Task struct {
 	// Restart attempts of deleted tasks with the same slot and spec_version. Each is counted in only one task.
 	Attempts []*Attempts `protobuf:"bytes,21,rep,name=attempts,proto3" json:"attempts,omitempty"`
 	// VolumeReport.generation of the volumes that the managers have chosen for this task, by name.
-	Generations   map[string]uint64 `protobuf:"bytes,22,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Generations map[string]uint64 `protobuf:"bytes,22,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Why the managers have stopped the task. Empty if it has ended by itself.
+	StopReason    string `protobuf:"bytes,23,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6356,6 +6358,13 @@ func (x *Task) GetGenerations() map[string]uint64 {
 		return x.Generations
 	}
 	return nil
+}
+
+func (x *Task) GetStopReason() string {
+	if x != nil {
+		return x.StopReason
+	}
+	return ""
 }
 
 // Attempts counts tasks that have ended by themselves.
@@ -9268,7 +9277,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
 	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\x122\n" +
-	"\x05cause\x18\b \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\xc7\b\n" +
+	"\x05cause\x18\b \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\xf2\b\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -9294,7 +9303,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tdisplaced\x18\x13 \x01(\bB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tdisplaced\x12Q\n" +
 	"\x0eservice_labels\x18\x14 \x03(\v2$.swarmnet.v1.Task.ServiceLabelsEntryB\x04\x90\xb5\x18\x04R\rserviceLabels\x12;\n" +
 	"\battempts\x18\x15 \x03(\v2\x15.swarmnet.v1.AttemptsB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\battempts\x12N\n" +
-	"\vgenerations\x18\x16 \x03(\v2\".swarmnet.v1.Task.GenerationsEntryB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\vgenerations\x1a@\n" +
+	"\vgenerations\x18\x16 \x03(\v2\".swarmnet.v1.Task.GenerationsEntryB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\vgenerations\x12)\n" +
+	"\vstop_reason\x18\x17 \x01(\tB\b\x90\xb5\x18\x06\xa0\xb5\x18\x01R\n" +
+	"stopReason\x1a@\n" +
 	"\x12ServiceLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

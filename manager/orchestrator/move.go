@@ -1,0 +1,174 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// A task leaves a node that is drained, shuts down, or is cut off. That is a rolling update of its slot, with the order
+// and parallelism of the service. It has no status of its own, so it also works beside an update, even a paused one.
+
+// settleTime is the time for which the reports of nodes must be stable before a task leaves one that is cut off. If a
+// fault affects all nodes, all have reported it by then.
+const settleTime = 20 * time.Second
+
+// Vacate replaces the tasks of a drained node at once. It is for previews.
+func Vacate(d *state.Draft, node swarmnet.NodeID) {
+	p := newPlanner(d, time.Time{})
+	p.wait = &agenda.Wait{}
+	p.hurried = true
+	done := map[swarmnet.ServiceID]bool{}
+	for _, t := range slices.Collect(p.view.TasksByNode(node)) {
+		if !done[t.Service] {
+			done[t.Service] = true
+			p.service(t.Service)
+		}
+	}
+}
+
+func (s *service) drained(t *swarmnet.Task) bool {
+	return t.Slot != 0 && state.Empties(s.node(t.Node))
+}
+
+// stranded reports whether other nodes cannot reach a running task that could work anywhere.
+func (s *service) stranded(t *swarmnet.Task) bool {
+	if s.hurried || t.Slot == 0 || t.Status.State != swarmnet.TaskRunning || !s.cutOff(t.Node) {
+		return false
+	}
+	reachedDirectly := len(state.HostPorts(t.Ports)) > 0
+	return !s.runsAlone(t) && !reachedDirectly
+}
+
+func (s *service) cutOff(node swarmnet.NodeID) bool {
+	return s.view.CutOff(s.node(node), &s.Service)
+}
+
+// leaves reports whether a task must go to another node.
+func (s *service) leaves(t *swarmnet.Task) bool {
+	return !t.Status.State.Terminal() && (s.drained(t) || s.stranded(t))
+}
+
+// runsAlone reports whether a task must end before its successor gets another node, whatever the order. Two nodes
+// cannot tell whether their tasks write to the same files.
+func (s *service) runsAlone(t *swarmnet.Task) bool {
+	return t.Spec.HasData() || t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace || s.Spec.Mode.IsJob()
+}
+
+// move gives a successor to a task that leaves, when it is the slot's turn. It reports whether it has.
+func (s *service) move(sl *slot, t *swarmnet.Task) bool {
+	hasClients := t.Status.State == swarmnet.TaskRunning && !s.lost(t) && !s.Spec.Mode.IsJob()
+	if hasClients && !s.hurried && s.roll.moves <= 0 {
+		return false
+	}
+	if !s.drained(t) && !s.hasRefuge(t) {
+		return false
+	}
+	s.roll.spend()
+	if s.stays(t) {
+		s.create(sl, s.first(sl), time.Time{})
+	} else {
+		s.replaceTask(sl, t, time.Time{})
+	}
+	return true
+}
+
+// hasRefuge reports whether the successor of a stranded task would get a node that is not cut off.
+func (s *service) hasRefuge(t *swarmnet.Task) bool {
+	settled := func(n *swarmnet.Node) bool { return s.reached(n.Meta.UpdatedAt.Add(settleTime)) }
+	if s.soughtRefuge || !settled(s.node(t.Node)) {
+		return false
+	}
+	s.soughtRefuge = true
+	s.wait.On(agenda.Nodes, agenda.Room, agenda.Secrets)
+	for o := range s.view.TasksByService(s.ID) {
+		if o.Wanted() && o.Status.State < swarmnet.TaskAssigned { // it may take the last place
+			return false
+		}
+	}
+	next := swarmnet.Task{Service: s.ID, ServiceName: s.Spec.Name, Slot: t.Slot, Desired: swarmnet.DesireRunning,
+		Spec: s.Spec.Task, SpecVersion: s.SpecVersion, Networks: s.Spec.Networks, Ports: s.Ports}
+	return slices.ContainsFunc(scheduler.Reachable(s.d, &next), settled)
+}
+
+// handOver stops the leaving tasks of a slot that their successor relieves. It returns the slot's current tasks, except
+// for the leaving ones that have a successor.
+func (s *service) handOver(sl *slot) []*swarmnet.Task {
+	current := sl.current()
+	if len(current) < 2 {
+		return current
+	}
+	next := current[len(current)-1]
+	var others []*swarmnet.Task
+	for _, t := range current[:len(current)-1] {
+		switch {
+		case !s.leaves(t) || s.replaceable(t):
+			others = append(others, t)
+		case !s.drained(t) && s.cutOff(next.Node): // the move would gain nothing
+			others = append(others, t)
+		case s.mayGo(t, next):
+			s.stop(t)
+		default:
+			s.roll.stale = s.roll.stale || !s.upToDate(t)
+		}
+	}
+	return append(others, next)
+}
+
+// mayGo reports whether a leaving task stops now. A drain also ends a task for which no other node has room.
+func (s *service) mayGo(t, next *swarmnet.Task) bool {
+	switch {
+	case !s.stays(t):
+		return true
+	case next.Status.HeldUp():
+		return s.drained(t)
+	}
+	return !s.lost(next) && s.relieves(next, t)
+}
+
+// moves returns the number of running tasks that may begin to leave now. Each slot that is starting counts against the
+// parallelism, whatever the reason, so that the next drain waits for the last.
+func (s *service) moves(slots []*slot, parallelism uint32) int {
+	mustMove := func(sl *slot) bool { return slices.ContainsFunc(sl.tasks, s.leaves) }
+	if !slices.ContainsFunc(slots, mustMove) {
+		return 0
+	}
+	if parallelism == 0 {
+		return 2 * len(slots) // other slots may spend one each
+	}
+	free := int(parallelism)
+	for _, sl := range slots {
+		if s.starting(sl) {
+			free--
+		}
+	}
+	return free
+}
+
+// starting reports whether the newest task of a slot does not serve, but it or a successor is on the way.
+func (s *service) starting(sl *slot) bool {
+	current := sl.current()
+	if len(current) == 0 {
+		return true
+	}
+	switch t := current[len(current)-1]; {
+	case s.lost(t):
+		return s.replaceable(t)
+	case t.Status.State.Terminal():
+		return s.restarts(sl, t)
+	default:
+		awaitsNode := func(o *swarmnet.Task) bool { return s.lost(o) && o.Spec.OnNodeLoss() == swarmnet.NodeLossWait }
+		return !s.serves(t) && !t.Status.HeldUp() && !slices.ContainsFunc(sl.tasks, awaitsNode)
+	}
+}
+
+// missedItsTurn reports whether a host that shuts down has stopped a task at its deadline, before the task could move.
+func (s *service) missedItsTurn(t *swarmnet.Task) bool {
+	host := s.node(t.Node).Status
+	stopped := t.Status.State == swarmnet.TaskShutdown && !t.Meta.UpdatedAt.Before(host.Since)
+	return t.Slot != 0 && host.Stopping == swarmnet.StopsHost && stopped
+}

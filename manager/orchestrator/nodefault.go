@@ -1,0 +1,57 @@
+package orchestrator
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// mostExcuses is the number of nodes that a slot tries before it blames its spec. An image may be too large for all.
+const mostExcuses = 3
+
+// failedByNode reports whether a task has ended through a fault of its node.
+func failedByNode(t *swarmnet.Task) bool {
+	return t.Status.State == swarmnet.TaskRejected && t.Status.Why().OfNode()
+}
+
+// excused reports whether the failure of a task does not count, and another node gets a try. slot has all tasks of its
+// slot. A second failure on one node counts, because the scheduler has found no better.
+func excused(slot []*swarmnet.Task, t *swarmnet.Task) bool {
+	if !failedByNode(t) {
+		return false
+	}
+	var tried []swarmnet.NodeID
+	for _, o := range slot {
+		if o.Meta.Created < t.Meta.Created && o.SpecVersion == t.SpecVersion && failedByNode(o) {
+			tried = append(tried, o.Node)
+		}
+	}
+	return len(tried) < mostExcuses && !slices.Contains(tried, t.Node)
+}
+
+// blamesNode reports whether the failure of a task says nothing against an update. A slot that is bound to a faulty
+// node keeps trying if the same spec runs elsewhere.
+func (s *service) blamesNode(sl *slot, t *swarmnet.Task) bool {
+	if !failedByNode(t) {
+		return endedWithNode(t)
+	}
+	if excused(sl.tasks, t) {
+		return true
+	}
+	if !s.restarts(sl, t) {
+		return false
+	}
+	for o := range s.view.TasksByService(s.ID) {
+		if rolled(&s.Service, o) && o.Status.State == swarmnet.TaskRunning {
+			return true
+		}
+	}
+	return false
+}
+
+// onFaultyNode reports whether a slot has a task on a node with a condition.
+func (s *service) onFaultyNode(sl *slot) bool {
+	return slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
+		return t.Wanted() && slices.ContainsFunc(s.node(t.Node).Failures, swarmnet.PartFailure.OfHost)
+	})
+}

@@ -1,0 +1,35 @@
+package orchestrator
+
+import (
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// stopReason says why a task is stopped now, or returns "" if it has ended by itself.
+func (s *service) stopReason(t *swarmnet.Task, desired swarmnet.DesiredState) string {
+	n := s.node(t.Node)
+	stoppedByNode := t.Status.State == swarmnet.TaskShutdown
+	switch {
+	case t.Desired > swarmnet.DesireRunning || t.Status.State.Terminal() && !stoppedByNode:
+		return ""
+	case s.Removing:
+		return "service removed"
+	case n.Status.Stopping == swarmnet.StopsHost:
+		return "node shut down"
+	case stoppedByNode:
+		return "stopped by its node"
+	case state.Empties(n):
+		return "node drained"
+	case desired == swarmnet.DesireRemove:
+		return "no longer needed"
+	case t.Displaced:
+		return "rebalanced"
+	case !s.upToDate(t) && s.Update.State == swarmnet.UpdateRollingBack:
+		return "rolled back"
+	case !s.upToDate(t):
+		return "updated"
+	case s.stranded(t):
+		return "node cut off"
+	}
+	return "another task has its slot"
+}
