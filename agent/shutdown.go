@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -19,8 +20,10 @@ import (
 const (
 	// announceTimeout is the time in which the managers must record that the host stops. It covers an election.
 	announceTimeout = 6 * time.Second
-	// managedDrainTimeout is the time in which they must drain its tasks. They wait 10 s for a silent node.
-	managedDrainTimeout = 15 * time.Second
+	// managedDrainTimeout is the time in which they must move its tasks.
+	managedDrainTimeout = time.Minute
+	// managerlessTimeout ends that wait if the session is lost, as when all hosts shut down.
+	managerlessTimeout = 10 * time.Second
 )
 
 // Shutdown prepares the end of the host. It hands over the floating addresses, drains the node's tasks and sandboxes,
@@ -68,16 +71,28 @@ func (a *Agent) drainByManagers(ctx context.Context) {
 		return
 	}
 	ctx, cancel = context.WithTimeout(ctx, managedDrainTimeout)
-	defer cancel()
 	var wg sync.WaitGroup
-	defer wg.Wait()
+	var draining atomic.Int32
 	for _, id := range a.running() {
 		if t := a.Assigned().Tasks[id]; t.Standalone() && t.Member != "" {
-			wg.Go(func() { _, _ = a.session.Drain(ctx, id) }) // gossip follows in any case
+			draining.Add(1)
+			wg.Go(func() {
+				defer draining.Add(-1)
+				_, _ = a.session.Drain(ctx, id) // gossip follows in any case
+			})
 		}
 	}
 	ofService := func(id swarmnet.TaskID) bool { return !a.runners.Wanted(id).Standalone() }
-	poll(ctx, func() bool { return !slices.ContainsFunc(a.running(), ofService) })
+	connected := time.Now()
+	poll(ctx, func() bool {
+		if a.connected() {
+			connected = time.Now()
+		}
+		drained := draining.Load() == 0 && !slices.ContainsFunc(a.running(), ofService)
+		return drained || time.Since(connected) > managerlessTimeout
+	})
+	cancel()
+	wg.Wait()
 }
 
 // drainByGossip tells the other nodes that the remaining workloads take no new connections, and gives them time.

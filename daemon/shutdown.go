@@ -20,7 +20,7 @@ const (
 	// announceTimeout limits each of the two steps before the daemon stops: see announceStop.
 	announceTimeout = 2 * time.Second
 	// drainTimeout limits the time for which Shutdown waits for the daemon. It is above the sum of the agent's limits.
-	drainTimeout = 30 * time.Second
+	drainTimeout = 75 * time.Second
 )
 
 // ShutdownResult describes the work of Shutdown.
