@@ -154,10 +154,11 @@ Like docker node ps.`,
 	},
 	"node update": {
 		long: `Change settings of a node. Settings that you omit are unchanged. A paused node gets no new
-tasks. The tasks of a drained node move to other nodes.
+tasks. A drain moves the tasks to other nodes, with the order and parallelism of each service's updates.
 
-Like docker node update. Docker has no --node-name.`,
-		example: `  swarmnet node update --availability drain n2
+Like docker node update. Docker has no --node-name, --wait or --dry-run.`,
+		example: `  swarmnet node update --availability drain --dry-run n2
+  swarmnet node update --availability drain n2
   swarmnet node update --label-add zone=a n1`,
 	},
 	"node promote": {

@@ -20,6 +20,10 @@ import (
 // templates use their names.
 type column[R any] struct{ heading, field string }
 
+func (c column[R]) isSet(row R) bool {
+	return c.field != "" && !reflect.ValueOf(row).FieldByName(c.field).IsZero()
+}
+
 // filterFunc reports whether an object matches one value of a --filter.
 type filterFunc[T any] func(obj T, value string) bool
 
@@ -28,6 +32,7 @@ type lister[T, R any] struct {
 	use, short, long, example string
 	columns                   []column[R]
 	columnsByFlags            func() []column[R] // replaces columns, unless it is nil
+	optional                  column[R]          // ends the default table if a row has a value for it
 	quiet                     func(R) string
 	quietText                 string // help of --quiet; default: ids only
 	filters                   map[string]filterFunc[T]
@@ -87,6 +92,12 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		if format == "json" {
 			if t, old := a.old.since(); old {
 				return printOld(a.stdout, rows, t)
+			}
+		}
+		if slices.ContainsFunc(rows, l.optional.isSet) {
+			out, err = newPrinter(format, append(slices.Clip(l.columns), l.optional))
+			if err != nil {
+				return err
 			}
 		}
 		if err := out(a.stdout, rows); err != nil || l.notes == nil || !strings.HasPrefix(format, "table") {

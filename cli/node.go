@@ -23,20 +23,22 @@ func (a *app) nodeCmd() *cobra.Command {
 
 type nodeRow struct {
 	ID, Hostname, Status, Availability, ManagerStatus, Version, EngineVersion string
+	Conditions                                                                string `json:",omitempty"`
 	Self                                                                      bool
 }
 
 func (a *app) nodeLsCmd() *cobra.Command {
 	type row = nodeRow
 	return lsCmd(a, lister[nodeInfo, row]{
-		short:   "List the nodes",
-		columns: []column[row]{{"ID", "MarkedID"}, {"HOSTNAME", "Hostname"}, {"STATUS", "Status"}, {"AVAILABILITY", "Availability"}, {"MANAGER STATUS", "ManagerStatus"}, {"VERSION", "Version"}},
-		quiet:   func(r row) string { return r.ID },
-		list:    func(ctx context.Context, _ bool) ([]nodeInfo, error) { return a.nodesWithWarning(ctx) },
+		short:    "List the nodes",
+		columns:  []column[row]{{"ID", "MarkedID"}, {"HOSTNAME", "Hostname"}, {"STATUS", "Status"}, {"AVAILABILITY", "Availability"}, {"MANAGER STATUS", "ManagerStatus"}, {"VERSION", "Version"}},
+		optional: column[row]{"CONDITIONS", "Conditions"},
+		quiet:    func(r row) string { return r.ID },
+		list:     func(ctx context.Context, _ bool) ([]nodeInfo, error) { return a.nodesWithWarning(ctx) },
 		row: func(n nodeInfo, noTrunc bool) row {
 			return row{ID: shortID(n.ID, noTrunc), Hostname: n.Name(), Status: title(n.Status.State.String()), Availability: title(n.Spec.Availability.String()),
 				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.Self(),
-				EngineVersion: n.Description.Version}
+				EngineVersion: n.Description.Version, Conditions: conditionNames(n.Node)}
 		},
 		filters: map[string]filterFunc[nodeInfo]{
 			"id":           func(n nodeInfo, v string) bool { return strings.HasPrefix(string(n.ID), v) },
@@ -66,7 +68,7 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 	var (
 		availability, role, name string
 		add, rm                  []string
-		wait                     bool
+		wait, dryRun             bool
 	)
 	cmd := &cobra.Command{Use: "update NODE", Short: "Change a node's settings", Args: exactly("NODE"), ValidArgsFunction: a.complete(1, nodeNames), RunE: func(cmd *cobra.Command, args []string) error {
 		labels, err := parse.Labels("label-add", add)
@@ -76,6 +78,19 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 		drains := strings.EqualFold(availability, swarmnet.AvailabilityDrain.String())
 		if wait && !drains {
 			return usagef("--wait requires --availability drain")
+		}
+		if dryRun && (!drains || wait) {
+			return usagef("--dry-run requires --availability drain, without --wait")
+		}
+		var drain ops.Drain
+		if drains {
+			drain, err = a.ops().PreviewDrain(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+		}
+		if dryRun {
+			return a.showDrain(drain)
 		}
 		err = a.ops().ChangeNode(cmd.Context(), args[0], func(s *swarmnet.NodeSpec) error {
 			var err error
@@ -99,13 +114,10 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 			return err
 		}
 		fmt.Fprintln(a.stdout, args[0])
-		if !drains {
-			return nil
-		}
-		p := progress{w: a.stderr, live: isTerminal(a.stderr)}
-		return a.ops().FollowDrain(cmd.Context(), args[0], wait, ops.Waiting{Show: p.show, End: p.end, Note: a.note})
+		return a.followDrain(cmd.Context(), drain, wait)
 	}}
-	cmd.Flags().BoolVar(&wait, "wait", false, "with --availability drain: return when the node's tasks have stopped")
+	cmd.Flags().BoolVar(&wait, "wait", false, "with --availability drain: return when the tasks' successors serve")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "with --availability drain: only list where the tasks would go")
 	cmd.Flags().StringVar(&availability, "availability", "", "active, pause (no new tasks) or drain (no tasks)")
 	cmd.Flags().StringVar(&role, "role", "", "worker or manager")
 	cmd.Flags().StringVar(&name, "node-name", "", "name to use instead of the hostname")

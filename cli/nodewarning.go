@@ -10,8 +10,8 @@ import (
 	"github.com/swarmnet/swarmnet/ca"
 )
 
-// nodesWithWarning returns the nodes. It warns of those without gossip or data path and of locked managers, because
-// their status is Ready.
+// nodesWithWarning returns the nodes. It warns of those with a condition or without gossip, and of locked managers,
+// because their status is Ready.
 func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
 	nodes, err := a.ops().Nodes(ctx)
 	var names []string
@@ -19,6 +19,9 @@ func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
 		for _, f := range n.Failures {
 			if f.Why == ca.ErrLocked.Error() && n.Status.State == swarmnet.NodeReady {
 				fmt.Fprintf(a.stderr, "Warning: manager %q is locked: run `swarmnet cluster unlock` there\n", n.Name())
+			}
+			if f.OfHost() && n.Status.State == swarmnet.NodeReady {
+				fmt.Fprintf(a.stderr, "Warning: %q is the last choice for new tasks: %s\n", n.Name(), printable(f.Why))
 			}
 			if f.Part == swarmnet.PartGossip && n.Status.State == swarmnet.NodeReady {
 				names = append(names, strconv.Quote(n.Name()))
@@ -71,4 +74,12 @@ func pathWarnings(nodes []nodeInfo) []string {
 		return most
 	}
 	return some
+}
+
+func conditionNames(n swarmnet.Node) string {
+	var names []string
+	for _, c := range n.Conditions() {
+		names = append(names, c.Part)
+	}
+	return strings.Join(names, ", ")
 }

@@ -112,6 +112,7 @@ func (a *app) addFaults(ctx context.Context, notes []string, listed []taskSource
 type taskRow struct {
 	ID, Name, Node, DesiredState, CurrentState, Error, Ports, Image string
 	ShortImage                                                      string `json:"-"`
+	StopReason                                                      string `json:",omitempty"`
 }
 
 // tasksCmd returns the command `service ps` or `node ps`.
@@ -124,7 +125,8 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 		use: use, short: short,
 		columns: []column[taskRow]{{"ID", "ID"}, {"NAME", "Name"}, {"NODE", "Node"}, {"DESIRED STATE", "DesiredState"},
 			{"CURRENT STATE", "CurrentState"}, {"ERROR", "Error"}, {"PORTS", "Ports"}, {"IMAGE", "ShortImage"}},
-		quiet: func(r taskRow) string { return r.ID },
+		optional: column[taskRow]{"STOP REASON", "StopReason"},
+		quiet:    func(r taskRow) string { return r.ID },
 		list: func(ctx context.Context, _ bool) ([]taskInfo, error) {
 			src, err := sources(ctx, args)
 			if err != nil {
@@ -161,6 +163,7 @@ func (t taskInfo) row(noTrunc bool) taskRow {
 	r := taskRow{ID: shortID(t.ID, noTrunc), Name: t.ShortName(), Node: t.nodeName, DesiredState: title(t.Desired.String()),
 		CurrentState: strings.TrimSpace(title(t.Status.State.String()) + " " + ago(t.Status.At, time.Now())), Error: truncate(t.Status.Err, 40, noTrunc)}
 	r.Image, r.ShortImage = dockerview.Image(t.Spec), imageText(t.Spec, noTrunc)
+	r.StopReason = t.StopReason
 	if noTrunc {
 		r.Name = t.Name()
 	}

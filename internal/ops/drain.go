@@ -5,71 +5,84 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/binds"
-	"github.com/swarmnet/swarmnet/internal/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// drainPeriod is the interval between two checks of a drained node. Each check reads all its tasks.
-const drainPeriod = 200 * time.Millisecond
+// Drain is what the drain of a node would do.
+type Drain struct {
+	// Moves is nil if Unknown is set, because the manager is too old to tell.
+	Moves   []*pb.TaskMove
+	Unknown bool
+	// Notes name the tasks that stop without a successor, and the data that stays behind.
+	Notes []string
 
-// FollowDrain names the slots that wait for a node that was just drained. If wait is set, it returns when the tasks of
-// services have stopped there. It returns an error if the node is down with tasks that are waited for.
-func (c Client) FollowDrain(ctx context.Context, ref string, wait bool, w Waiting) error {
-	control, err := c.control(ctx)
-	if err == nil {
-		ref, err = c.ResolveSelf(ctx, ref)
-	}
-	if err != nil {
-		return err
-	}
-	told := map[string]bool{}
-	for {
-		n, err := control.GetNode(ctx, &pb.ObjectRef{Ref: ref})
-		if err != nil {
-			return err
-		}
-		tasks, err := c.Tasks(ctx, TaskSource{Node: n.GetId()})
-		if err != nil {
-			return err
-		}
-		for _, t := range tasks {
-			// A task that has just been stopped for the drain counts, too.
-			ours := !t.Status.State.Terminal() || t.Meta.Updated >= n.GetSpecUpdated()
-			if !ours || t.Slot == 0 || !t.Spec.HasData() || told[t.SlotName()] {
-				continue
-			}
-			told[t.SlotName()] = true
-			// If the service has gone, the task alone decides.
-			m, _ := control.GetService(ctx, &pb.ObjectRef{Ref: string(t.Service)})
-			spec, _ := wire.ServiceSpecFromProto(m.GetSpec())
-			if note := drainNote(t, spec, ref); note != "" {
-				w.Note(note)
-			}
-		}
-		tasks = slices.DeleteFunc(tasks, func(t swarmnet.Task) bool {
-			return t.Standalone() || t.Status.State.Terminal()
-		})
-		down := n.GetStatus().GetState() == pb.NodeState_NODE_STATE_DOWN
-		switch {
-		case !wait:
-			return nil
-		case len(tasks) == 0:
-			w.End("node " + ref + " is empty")
-			return nil
-		case down && slices.ContainsFunc(tasks, waitedFor):
-			return fmt.Errorf("node %s is down, and its tasks may still run: they stop when it returns", ref)
-		}
-		w.Show(fmt.Sprintf("tasks left on %s: %d", ref, len(tasks)))
-		if !wake.Sleep(ctx, drainPeriod) {
-			return ctx.Err()
-		}
-	}
+	ref, node string
+	tasks     []swarmnet.Task
+	noted     map[string]bool // the slots that have a note about their stop
 }
+
+// PreviewDrain tells what the drain of a node would do now.
+func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
+	n, err := c.GetNode(ctx, ref)
+	if err != nil {
+		return Drain{}, err
+	}
+	control, err := c.control(ctx)
+	if err != nil {
+		return Drain{}, err
+	}
+	d := Drain{ref: ref, node: n.GetId(), noted: map[string]bool{}}
+	if ref == "self" {
+		d.ref = d.node
+	}
+	d.tasks, err = c.tasksLeft(ctx, d.node)
+	if err != nil || len(d.tasks) == 0 {
+		return d, err
+	}
+	preview, err := control.PreviewDrain(ctx, &pb.ObjectRef{Ref: d.node})
+	d.Unknown = status.Code(err) == codes.Unimplemented
+	if err != nil && !d.Unknown {
+		return d, err
+	}
+	d.Moves = preview.GetMoves()
+	for _, t := range d.tasks {
+		if t.Slot == 0 || !t.Spec.HasData() {
+			continue
+		}
+		// If the service has gone, the task alone decides.
+		m, _ := control.GetService(ctx, &pb.ObjectRef{Ref: string(t.Service)})
+		spec, _ := wire.ServiceSpecFromProto(m.GetSpec())
+		if note := drainNote(t, spec, d.ref); note != "" && !slices.Contains(d.Notes, note) {
+			d.Notes = append(d.Notes, note)
+			d.noted[t.SlotName()] = binds.Loose(spec) == nil
+		}
+	}
+	for _, m := range d.Moves {
+		passes := wire.CauseFromProto(m.GetCause()).Code == swarmnet.CausePassing
+		if m.GetTo() == "" && !passes && !d.noted[m.GetSlot()] {
+			d.Notes = append(d.Notes, stopNote(m.GetSlot(), m.GetObstacle()))
+			d.noted[m.GetSlot()] = true
+		}
+	}
+	return d, nil
+}
+
+// tasksLeft returns the tasks of services on a node that have not ended.
+func (c Client) tasksLeft(ctx context.Context, node string) ([]swarmnet.Task, error) {
+	tasks, err := c.Tasks(ctx, TaskSource{Node: node})
+	return slices.DeleteFunc(tasks, func(t swarmnet.Task) bool {
+		return t.Standalone() || t.Status.State.Terminal()
+	}), err
+}
+
+func stopNote(slot, obstacle string) string { return slot + " stops without a successor: " + obstacle }
 
 // drainNote says what a drain means for the data of a task, or returns "".
 func drainNote(t swarmnet.Task, service swarmnet.ServiceSpec, node string) string {
@@ -86,8 +99,4 @@ func drainNote(t swarmnet.Task, service swarmnet.ServiceSpec, node string) strin
 		note += ", and `swarmnet volume move " + uses[0].Name + " NODE` with its data"
 	}
 	return note
-}
-
-func waitedFor(t swarmnet.Task) bool {
-	return t.Slot != 0 && t.Spec.OnNodeLoss() == swarmnet.NodeLossWait
 }

@@ -1,0 +1,175 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/wake"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// drainPeriod is the interval between two checks of a drain. Each reads the tasks of the node and of their services.
+const drainPeriod = 200 * time.Millisecond
+
+// drainWait follows the slots that ran on a drained node.
+type drainWait struct {
+	Drain
+	w     Waiting
+	slots map[swarmnet.ServiceID]map[uint32]bool
+	// failing has the time since which the tasks of a service fail, and served that since which only nodes are awaited.
+	failing, served map[swarmnet.ServiceID]time.Time
+}
+
+// WaitForDrain returns when a drained node is empty, and the successors of its tasks serve or have no node. It returns
+// an error if successors keep failing, or if the node is down with tasks that are waited for.
+func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error {
+	d := drainWait{
+		Drain: before, w: w, slots: map[swarmnet.ServiceID]map[uint32]bool{},
+		failing: map[swarmnet.ServiceID]time.Time{}, served: map[swarmnet.ServiceID]time.Time{},
+	}
+	d.follow(before.tasks)
+	for {
+		left, err := c.stillDraining(ctx, before)
+		if err != nil {
+			return err
+		}
+		d.follow(left)
+		var awaited []string
+		for _, id := range slices.Sorted(maps.Keys(d.slots)) {
+			what, err := d.awaits(ctx, c, id)
+			switch {
+			case status.Code(err) == codes.NotFound || err == nil && what == "":
+				delete(d.slots, id)
+			case err != nil:
+				return err
+			default:
+				awaited = append(awaited, what)
+			}
+		}
+		if len(left)+len(awaited) == 0 {
+			w.End("node " + d.ref + " is empty")
+			return nil
+		}
+		line := fmt.Sprintf("tasks left on %s: %d", d.ref, len(left))
+		if len(awaited) > 0 {
+			line += "; waiting for " + awaited[0]
+		}
+		w.Show(line)
+		if !wake.Sleep(ctx, drainPeriod) {
+			return ctx.Err()
+		}
+	}
+}
+
+// stillDraining returns the tasks that are left on the node, or the reason why they will not stop.
+func (c Client) stillDraining(ctx context.Context, d Drain) ([]swarmnet.Task, error) {
+	n, err := c.GetNode(ctx, d.node)
+	if err != nil {
+		return nil, err
+	}
+	left, err := c.tasksLeft(ctx, d.node)
+	waitedFor := func(t swarmnet.Task) bool { return t.Slot != 0 && t.Spec.OnNodeLoss() == swarmnet.NodeLossWait }
+	switch {
+	case err != nil || len(left) == 0:
+		return nil, err
+	case n.GetSpec().GetAvailability() != pb.Availability_AVAILABILITY_DRAIN:
+		return nil, fmt.Errorf("the drain of node %s was called off: its availability has been changed", d.ref)
+	case n.GetStatus().GetState() == pb.NodeState_NODE_STATE_DOWN && slices.ContainsFunc(left, waitedFor):
+		return nil, fmt.Errorf("node %s is down, and its tasks may still run: they stop when it returns", d.ref)
+	}
+	return left, nil
+}
+
+// follow adds the slots of running tasks. A drain owes no successor to a service that was broken before.
+func (d *drainWait) follow(tasks []swarmnet.Task) {
+	for _, t := range tasks {
+		if t.Slot == 0 || t.Status.State != swarmnet.TaskRunning {
+			continue
+		}
+		if d.slots[t.Service] == nil {
+			d.slots[t.Service] = map[uint32]bool{}
+		}
+		d.slots[t.Service][t.Slot] = true
+	}
+}
+
+// awaits describes what is missing until the followed slots of a service serve, or returns "".
+func (d *drainWait) awaits(ctx context.Context, c Client, id swarmnet.ServiceID) (string, error) {
+	tasks, err := c.Tasks(ctx, TaskSource{Service: string(id), withoutSpecs: true})
+	if err != nil {
+		return "", err
+	}
+	s, err := c.Service(ctx, string(id))
+	if err != nil || s.Spec.Mode.IsJob() {
+		return "", err
+	}
+	slot := d.unserved(id, tasks)
+	if slot == "" {
+		if !convergence(s).awaitsNodes() || lasted(d.served, id) > answerTimeout {
+			return "", nil
+		}
+		return "all nodes to apply " + s.Spec.Name, nil
+	}
+	i := slices.IndexFunc(s.Status.Problems, func(p swarmnet.ServiceProblem) bool {
+		return p.Failed && p.Task != "" && p.TaskState.Terminal()
+	})
+	if i < 0 {
+		delete(d.failing, id)
+		return slot, nil
+	}
+	problem := s.Status.Problems[i]
+	why := fmt.Sprintf("a task of %s fails on %s: %s", s.Spec.Name, problem.NodeName, problem.Reason)
+	if lasted(d.failing, id) < leastPatience {
+		return slot + ", but " + why, nil
+	}
+	return "", fmt.Errorf("the drain of node %s is held up, because %s: it goes on when that is fixed; see "+
+		"`swarmnet doctor %s`", d.ref, why, s.Spec.Name)
+}
+
+// lasted returns the time since its first call for a service.
+func lasted(since map[swarmnet.ServiceID]time.Time, id swarmnet.ServiceID) time.Duration {
+	since[id] = cmp.Or(since[id], time.Now())
+	return time.Since(since[id])
+}
+
+// unserved returns the name of a followed slot whose successor is still to come, or "". It notes those without a node.
+func (d *drainWait) unserved(id swarmnet.ServiceID, tasks []swarmnet.Task) (name string) {
+	newest := map[uint32]swarmnet.Task{}
+	for _, t := range tasks {
+		if d.slots[id][t.Slot] && t.Desired <= swarmnet.DesireRunning && t.Meta.Created >= newest[t.Slot].Meta.Created {
+			newest[t.Slot] = t
+		}
+	}
+	for _, slot := range slices.Sorted(maps.Keys(newest)) {
+		t := newest[slot]
+		hasMoved := string(t.Node) != d.node
+		// A task that has ended by itself on the node is a matter of its restart policy.
+		endedThere := !hasMoved && t.Status.State.Terminal()
+		hasRun := t.Status.State == swarmnet.TaskRunning || t.Status.State == swarmnet.TaskComplete
+		switch {
+		case t.Status.HeldUp() && !d.noted[t.SlotName()]:
+			d.noted[t.SlotName()] = true
+			d.w.Note(stopNote(t.SlotName(), t.Status.Message))
+		case t.Status.HeldUp(), endedThere, hasMoved && hasRun:
+		case followsSuccess(t, tasks):
+		default:
+			name = cmp.Or(name, t.SlotName())
+		}
+	}
+	return name
+}
+
+// followsSuccess reports whether a task waits for the next round of periodic work.
+func followsSuccess(next swarmnet.Task, tasks []swarmnet.Task) bool {
+	return !next.NotBefore.IsZero() && slices.ContainsFunc(tasks, func(t swarmnet.Task) bool {
+		return t.Slot == next.Slot && t.Status.State == swarmnet.TaskComplete
+	})
+}
