@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/boottime"
@@ -27,8 +28,7 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 			why, err = v.Mount(r.id, r.sandboxRun, want.Spec.Mounts, r.poke)
 		}
 		if err != nil {
-			st := swarmnet.TaskStatus{State: swarmnet.TaskRejected, Message: "cannot be started", Err: err.Error()}
-			return task.Output{Status: st, Action: task.Release}
+			return rejected(err)
 		}
 		if why != "" {
 			return task.Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: why}, Sandbox: true}
@@ -47,6 +47,14 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 		out.Status.Message = fmt.Sprintf("fenced: its node had lost the managers for %v", want.Spec.NodeLoss.FenceAfter)
 	}
 	return out
+}
+
+// rejected returns the decision for a task that cannot be started.
+func rejected(err error) task.Output {
+	st := swarmnet.TaskStatus{
+		State: swarmnet.TaskRejected, Message: "cannot be started", Err: err.Error(), Cause: blame.Cause(err),
+	}
+	return task.Output{Status: st, Action: task.Release}
 }
 
 // obstacle returns the reason why this node must not start the workload now, or "".

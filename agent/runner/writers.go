@@ -44,18 +44,14 @@ func (r *runner) admit(ctx context.Context, t swarmnet.Task, start task.Output) 
 		err = conflict.Err()
 		refused = conflict.Refuses()
 	}
-	why := swarmnet.CauseOf(err)
 	if refused {
-		st := swarmnet.TaskStatus{
-			State: swarmnet.TaskRejected, Message: "cannot be started", Err: err.Error(), Cause: why,
-		}
-		return task.Output{Status: st, Action: task.Release}
+		return rejected(err)
 	}
 	if r.recheck != nil {
 		r.recheck.Stop()
 	}
 	r.recheck = time.AfterFunc(writerInterval, r.poke)
-	st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: err.Error(), Cause: why}
+	st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: err.Error(), Cause: swarmnet.CauseOf(err)}
 	return task.Output{Status: st, Sandbox: true}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/gossip"
 )
 
@@ -158,7 +159,7 @@ func decideAbsent(in Input) Output {
 	released := func(state swarmnet.TaskState, msg string, err error) Output {
 		st := swarmnet.TaskStatus{State: state, Message: msg}
 		if err != nil {
-			st.Err, st.Cause = err.Error(), swarmnet.CauseOf(err)
+			st.Err, st.Cause = err.Error(), blame.Cause(err)
 		}
 		return Output{Status: st, Action: Release}
 	}
@@ -181,6 +182,8 @@ func decideAbsent(in Input) Output {
 	case in.NoSecrets:
 		preparing.Status.Message = NoSecrets
 		return preparing
+	case blame.Cause(in.Image.Err).OfNode():
+		return released(swarmnet.TaskRejected, "cannot be started", in.Image.Err)
 	case in.Image.Err != nil:
 		cause := swarmnet.CauseImage.Of(string(swarmnet.CauseOf(in.Image.Err).Code))
 		return released(swarmnet.TaskRejected, swarmnet.ImageMissingMessage, cause.Errorf("%w", in.Image.Err))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/netns"
 )
@@ -40,6 +41,8 @@ type lists struct {
 	groups  []string
 }
 
+var errStuck = swarmnet.CauseStuck.Errorf("containerd has not started the container within %s", callTimeout)
+
 // Start starts a container with these standard files. The caller closes them.
 func Start(s Spec, files [3]*os.File) (*Container, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
@@ -61,11 +64,13 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 		return nil, err
 	}
 	k.main = &Process{engine: k.engine, container: k.id, std: std}
+	reachedRunc := false
 	err = k.engine.insist(ctx, func(c *client) error {
 		mounts, err := k.prepare(ctx, c, s)
 		if err != nil {
 			return err
 		}
+		reachedRunc = true
 		made, err := c.tasks.Create(ctx, &tasks.CreateTaskRequest{
 			ContainerID: k.id, Rootfs: mounts, Terminal: s.Task.TTY,
 			Stdin: std.paths[0], Stdout: std.paths[1], Stderr: std.paths[2],
@@ -80,13 +85,22 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 	if err == nil { // this is not repeated, because the command must not run twice
 		err = k.engine.do(ctx, func(c *client) error { return k.main.start(ctx, c) })
 	}
-	if err != nil {
-		_ = k.Signal(syscall.SIGKILL) // if it was created
-		k.handle.Close()
-		std.close()
-		return nil, runcError(err)
+	if err == nil {
+		return k, nil
 	}
-	return k, nil
+	_ = k.Signal(syscall.SIGKILL) // if it was created
+	k.handle.Close()
+	std.close()
+	if ctx.Err() != nil {
+		return nil, errStuck
+	}
+	err = runcError(err)
+	// The words of runc do not tell whether the spec is at fault. A container without any settings does.
+	unexplained := reachedRunc && blame.Cause(err).Code == ""
+	if unexplained && k.engine.tryRuntime(ctx) != nil {
+		return nil, blame.RuntimeIn(s.Dir, err)
+	}
+	return nil, err
 }
 
 // runcError removes the prefixes of containerd and runc from an error, and recognizes a command that cannot be run.

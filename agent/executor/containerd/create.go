@@ -142,7 +142,7 @@ func (c *client) files(ctx context.Context, id string, b base) ([]*types.Mount, 
 	made, err := c.snapshots.Prepare(ctx,
 		&snapshots.PrepareSnapshotRequest{Snapshotter: b.Snapshotter, Key: id, Parent: b.Snapshot})
 	if status.Code(err) != codes.AlreadyExists {
-		return made.GetMounts(), err
+		return made.GetMounts(), ofSnapshotter(err)
 	}
 	kept, err := c.snapshots.Mounts(ctx, &snapshots.MountsRequest{Snapshotter: b.Snapshotter, Key: id})
 	return kept.GetMounts(), err

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/rawfd"
 	"github.com/swarmnet/swarmnet/internal/wake"
 )
@@ -228,10 +230,23 @@ func (e *Engine) insist(ctx context.Context, use func(*client) error) error {
 	}
 }
 
-// plain removes gRPC's prefix from the text of an error.
+// plain removes gRPC's prefix from the text of an error, and recognizes a full disk, for which containerd has no code.
 func plain(err error) error {
-	if s, ok := status.FromError(err); ok && err != nil {
-		return errors.New("containerd: " + s.Message())
+	s, ok := status.FromError(err)
+	switch {
+	case !ok || err == nil:
+		return err
+	case strings.Contains(s.Message(), ": "+unix.ENOSPC.Error()):
+		return swarmnet.CauseNoSpace.Errorf("containerd: %s", s.Message())
+	}
+	return errors.New("containerd: " + s.Message())
+}
+
+// ofSnapshotter blames the node for the failure of a request that does not depend on the content of an image.
+func ofSnapshotter(err error) error {
+	switch status.Code(err) {
+	case codes.Unknown, codes.Internal, codes.InvalidArgument, codes.Unimplemented:
+		return blame.Runtime(plain(err))
 	}
 	return err
 }

@@ -17,6 +17,8 @@ type volume struct {
 	swarmnet.Mount
 	home   string // its directory on the node
 	source string // the path that the container gets: home, or a mount of Engine.Mount
+
+	onDevice bool
 }
 
 // volumes creates the missing volumes of a container, and returns all by their targets.
@@ -27,7 +29,7 @@ func (s Spec) volumes() (map[string]volume, error) {
 			continue
 		}
 		device, err := s.Engine.deviceOf(m)
-		v := volume{Mount: m}
+		v := volume{Mount: m, onDevice: device.Device != ""}
 		if err == nil {
 			v.home, err = s.Engine.ensureVolume(s.Task.ID, m)
 		}
@@ -67,7 +69,11 @@ func fillAll(all map[string]volume, root string) error {
 		if !v.needsFiles() {
 			continue
 		}
-		if err := v.fill(root); err != nil {
+		err := v.fill(root)
+		if err != nil && v.onDevice {
+			err = errors.New(err.Error()) // if the device is full, the node is not at fault
+		}
+		if err != nil {
 			return aboutVolume(v.Mount, err)
 		}
 	}

@@ -47,7 +47,12 @@ func (e *Engine) Fetch(ctx context.Context, id swarmnet.TaskID, spec swarmnet.Co
 	}
 	began := time.Now()
 	return about(ref, e.insist(ctx, func(c *client) error {
-		_, exists, err := c.baseOf(ctx, string(id))
+		first, cancel := context.WithTimeout(ctx, callTimeout) // the pull itself may take any time
+		defer cancel()
+		_, exists, err := c.baseOf(first, string(id))
+		if status.Code(err) == codes.DeadlineExceeded {
+			return errStuck
+		}
 		if err != nil || exists {
 			return err
 		}

@@ -3,6 +3,7 @@ package containerd
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 )
 
 // withRoot calls use with the files of a snapshot. An overlay is mounted at dir meanwhile. The caller has its own mount
@@ -41,7 +43,12 @@ func withRoot(mounts []*types.Mount, dir string, flags uintptr, use func(root st
 		return err
 	}
 	if err := unix.Mount(m.GetSource(), dir, m.GetType(), flags|unix.MS_NODEV, options); err != nil {
-		return fmt.Errorf("cannot mount the image's files: %w", err)
+		err = fmt.Errorf("cannot mount the image's files: %w", err)
+		layerLost := errors.Is(err, unix.ENOENT) && len(options) < os.Getpagesize()
+		if layerLost || errors.Is(err, unix.ENODEV) {
+			return blame.Runtime(err)
+		}
+		return err
 	}
 	return cmp.Or(use(dir), unix.Unmount(dir, unix.MNT_DETACH))
 }

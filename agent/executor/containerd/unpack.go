@@ -27,7 +27,7 @@ func (c *client) snapshotter(ctx context.Context, t tree) (name string, unpacked
 			break
 		}
 	}
-	return name, err == nil, unless(codes.NotFound, err)
+	return name, err == nil, ofSnapshotter(unless(codes.NotFound, err))
 }
 
 // snapshot returns the name of the snapshot with all layers.
@@ -71,7 +71,7 @@ func (c *client) apply(ctx context.Context, l layer) error {
 	active, err := c.snapshots.Prepare(ctx,
 		&snapshots.PrepareSnapshotRequest{Snapshotter: l.snapshotter, Key: key, Parent: l.parent})
 	if err != nil {
-		return err
+		return ofSnapshotter(err)
 	}
 	done, err := diff.NewDiffClient(c.conn).Apply(ctx,
 		&diff.ApplyRequest{Diff: toAPI(l.blob), Mounts: active.GetMounts()})

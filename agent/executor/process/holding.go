@@ -95,11 +95,7 @@ func (h *holding) follow(changed func()) {
 			shim := h.rec.ShimPID
 			h.mu.Unlock()
 			go reapShim(shim) // its connection has closed, so it has ended or will end in a moment
-			rec, recErr := readRecord(h.dir)
-			if recErr != nil {
-				rec = record{Err: recErr.Error()}
-			}
-			h.finish(rec)
+			h.finish(h.lastRecord())
 			changed()
 			return
 		case m.Record != nil:
@@ -126,6 +122,19 @@ func (h *holding) follow(changed func()) {
 		}
 		closeAll(files) // no request is waiting for them
 	}
+}
+
+// lastRecord returns the record of a shim that has ended. On a full disk, its file is older than its last message.
+func (h *holding) lastRecord() record {
+	told := h.record()
+	saved, err := readRecord(h.dir)
+	switch {
+	case err != nil && told.Phase != executor.Ended:
+		told.Err = err.Error()
+	case err == nil && saved.Phase >= told.Phase:
+		return saved
+	}
+	return told
 }
 
 // finish stores the last record of a shim that has ended.

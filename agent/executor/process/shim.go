@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/netns"
@@ -259,7 +260,7 @@ func (s *shim) end(code int, why error) {
 	s.rec.Phase, s.rec.ExitCode, s.rec.EndedAt = executor.Ended, code, time.Now()
 	if why != nil {
 		text := why.Error()
-		s.rec.Err, s.rec.Cause = text[:min(len(text), maxErr)], swarmnet.CauseOf(why)
+		s.rec.Err, s.rec.Cause = text[:min(len(text), maxErr)], blame.Cause(why)
 	}
 	if err := s.save(atomicfile.SyncFile); err != nil {
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/netns"
 )
@@ -101,7 +102,7 @@ func (e *Executor) connect(dir string, spec executor.Spec) (*holding, error) {
 	giveUp, err := e.startShim(dir, spec, l)
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("its shim: %w", err)
+		return nil, blame.Runtime(fmt.Errorf("its shim: %w", err))
 	}
 	l.Close() // now only the shim has it, so the connection closes when the shim ends
 	h := newHolding(spec.ID, dir, conn)
@@ -266,9 +267,9 @@ func shimError(dir string, err error) error {
 	}
 	if b, _ := os.ReadFile(filepath.Join(dir, shimLog)); len(b) > 0 {
 		line, _, _ := strings.Cut(string(b), "\n")
-		return errors.New(line)
+		return blame.RuntimeIn(dir, errors.New(line))
 	}
-	return fmt.Errorf("its shim did not come up: %w", err)
+	return blame.RuntimeIn(dir, fmt.Errorf("its shim did not come up: %w", err))
 }
 
 // started waits until the command runs. If it cannot be started, it returns the reason.

@@ -1,0 +1,44 @@
+// Package blame tells whether a node is at fault for a failed start.
+package blame
+
+import (
+	"errors"
+	"syscall"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Cause is like swarmnet.CauseOf, but also recognizes a full disk. The error of a file system that a task's spec has
+// chosen must therefore have a cause of its own, or hide its number.
+func Cause(err error) swarmnet.Cause {
+	cause := swarmnet.CauseOf(err)
+	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	if full && cause.Code == "" {
+		return swarmnet.CauseNoSpace.Of("")
+	}
+	return cause
+}
+
+// Runtime gives an error the cause CauseRuntime, unless it is nil or has another.
+func Runtime(err error) error {
+	if err == nil {
+		return nil
+	}
+	cause := Cause(err)
+	if cause.Code == "" {
+		cause.Code = swarmnet.CauseRuntime
+	}
+	return cause.Errorf("%w", err)
+}
+
+// RuntimeIn is Runtime for a program that needs space in dir, even to tell why it has failed.
+func RuntimeIn(dir string, err error) error {
+	const few = 8 // blocks or inodes, which the program may have freed since
+	var st syscall.Statfs_t
+	_ = syscall.Statfs(dir, &st) // zeros mean that there is no limit
+	full := st.Blocks > 0 && st.Bavail < few || st.Files > 0 && st.Ffree < few
+	if full && Cause(err).Code == "" {
+		return swarmnet.CauseNoSpace.Errorf("%w: %w", err, syscall.ENOSPC)
+	}
+	return Runtime(err)
+}

@@ -1,0 +1,80 @@
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// breakProgram makes a program fail in the mount namespace of n1.
+func (p page) breakProgram(name string) (repair func()) {
+	p.t.Helper()
+	path := p.sh("n1", "command -v "+name)
+	p.sh("n1", "mount --bind /bin/false "+path)
+	return func() { p.sh("n1", "umount -l "+path) }
+}
+
+// awaitRejection waits until a task of a service has been rejected with a cause.
+func (p page) awaitRejection(service string, cause swarmnet.CauseCode) {
+	p.t.Helper()
+	const format = "'{{.Status.State}} <{{.Status.Cause.Code}}> {{.Status.Err}}'"
+	p.awaitOutput("n1", "swarmnet inspect --format "+format+" $(swarmnet service ps -q "+service+")",
+		fmt.Sprintf("rejected <%s>", cause))
+}
+
+// rejects creates a service whose task must be rejected with a cause, and removes it.
+func (p page) rejects(service string, cause swarmnet.CauseCode, args string) {
+	p.t.Helper()
+	p.types("n1", "service create -d --restart-condition none --name "+service+" "+args)
+	p.awaitRejection(service, cause)
+	p.types("n1", "service rm "+service)
+}
+
+func TestContainersLongBlameOnlyABrokenRuntime(t *testing.T) {
+	slowContainers(t)
+	alsoOnContainerd2()
+	p := upWithWhoami(t)
+	p.rejects("command", swarmnet.CauseNotFound, quietWhoami+" missing")
+	p.rejects("workdir", "", "--workdir /bin/sh/below"+quietWhoami)
+	p.rejects("small", "", "--mount type=volume,src=small,dst=/bin,volume-opt=type=tmpfs,volume-opt=device=tmpfs,"+
+		"volume-opt=o=size=4k"+quietWhoami)
+	for _, program := range []string{"runc", "containerd-shim-runc-v2"} {
+		repair := p.breakProgram(program)
+		p.rejects(program, swarmnet.CauseRuntime, quietWhoami)
+		repair()
+	}
+	p.awaitContainers("n1", 0)
+	p.sh("n1", "for d in "+p.Dir()+"/n1/containerd/*.snapshotter.*/snapshots; do mount -o bind,ro $d $d; done")
+	p.rejects("snapshotter", swarmnet.CauseRuntime, quietWhoami)
+}
+
+func TestContainersLongBlameAFullDisk(t *testing.T) {
+	slowContainers(t)
+	needContainers(t)
+	t.Parallel()
+	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
+	images := p.Dir() + "/n1/containerd"
+	p.sh("n1", "mkdir -p "+images+"; mount -t tmpfs -o size=256m tmpfs "+images)
+	p.withWhoami("n1")
+
+	p.sh("n1", "mkdir -p "+p.volumesOf("n1")+"; mount -t tmpfs -o size=64k tmpfs "+p.volumesOf("n1"))
+	p.rejects("volume", swarmnet.CauseNoSpace, "--mount src=data,dst=/bin"+quietWhoami)
+
+	// With each size, another file is the first that does not fit.
+	for i, limit := range []string{"nr_inodes=3", "size=4k", "size=16k", "size=20k"} {
+		p.awaitOutput("n1", "ls "+tasksDir, "^$")
+		p.sh("n1", "mount -t tmpfs -o "+limit+" tmpfs "+tasksDir)
+		p.rejects(fmt.Sprint("run", i), swarmnet.CauseNoSpace, quietWhoami)
+		p.awaitOutput("n1", "ls "+tasksDir, "^$")
+		p.sh("n1", "umount -l "+tasksDir)
+	}
+
+	p.awaitContainers("n1", 0)
+	p.sh("n1", "mount -o remount,nr_inodes=$(($(df --output=iused "+images+" | tail -1) + 1)) "+images)
+	p.rejects("inodes", swarmnet.CauseNoSpace, quietWhoami)
+}
+
+const tasksDir = "/run/swarmnet/tasks"
