@@ -78,3 +78,18 @@ func TestContainersLongBlameAFullDisk(t *testing.T) {
 }
 
 const tasksDir = "/run/swarmnet/tasks"
+
+func TestContainersLongKeepTheirHealthWithoutRunc(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	p.types("n1", "service create --name web --health-cmd true --health-interval 200ms --health-retries 1"+quietWhoami)
+	task := p.types("n1", "service ps -q web")
+	repair := p.breakProgram("runc")
+	p.awaitOutput("n1", "cat "+p.Log("n1"), "cannot run a health check")
+	repair()
+	p.awaitOutput("n1", "cat "+p.Log("n1"), "a health check runs again")
+	p.gives("service ps -q web", task)
+
+	p.types("n1", "exec "+task+" rm /bin/sh")
+	p.printsSoon("unhealthy: command not found", "service", "ps", "--no-trunc", "web")
+}

@@ -71,6 +71,7 @@ func startWait(h swarmnet.HealthCheck, age time.Duration) time.Duration {
 func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started time.Time) {
 	failures, wait := uint32(0), time.Duration(0)
 	healthy := false
+	defer r.unchecked.Store(nil)
 	for {
 		if !wake.Sleep(ctx, wait) {
 			return
@@ -84,8 +85,12 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started
 			return
 		}
 		wait = h.Interval
+		r.noteUnchecked(err)
 		switch {
-		case errors.Is(err, executor.ErrUnavailable): // the last verdict stays
+		case errors.Is(err, executor.ErrUnavailable), swarmnet.CauseOf(err).OfNode(): // the last verdict stays
+			if !healthy {
+				wait = startWait(h, time.Since(started))
+			}
 			continue
 		case err == nil:
 			failures, healthy = 0, true
@@ -105,6 +110,32 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started
 			}
 		}
 	}
+}
+
+// noteUnchecked takes the result of a check, and logs when the node begins or ceases to be unable to run it.
+func (r *runner) noteUnchecked(err error) {
+	id := swarmnet.ShortID(r.id)
+	if !swarmnet.CauseOf(err).OfNode() {
+		if r.unchecked.Swap(nil) != nil {
+			r.cfg.Logger.Info("a health check runs again", "task", id)
+		}
+		return
+	}
+	if r.unchecked.Swap(&err) == nil {
+		r.cfg.Logger.Warn("cannot run a health check: the task keeps its last result", "task", id, "err", err)
+	}
+}
+
+// Unchecked returns the tasks whose last health check could not be run, with the reasons. The runtime may work
+// nevertheless, because it also fails in a container that is at its limits.
+func (rs *Runners) Unchecked() map[swarmnet.TaskID]error {
+	out := map[swarmnet.TaskID]error{}
+	for _, r := range rs.list() {
+		if err := r.unchecked.Load(); err != nil {
+			out[r.id] = *err
+		}
+	}
+	return out
 }
 
 func (r *runner) judge(h health) {

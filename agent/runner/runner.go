@@ -41,6 +41,8 @@ type runner struct {
 	admitted atomic.Bool
 	postgres atomic.Pointer[string]
 	succeeds atomic.Bool // see noteSuccession
+	// unchecked is the reason why the last health check could not be run, or nil.
+	unchecked atomic.Pointer[error]
 
 	mu             sync.Mutex // protects the fields that other goroutines set
 	want           desired.Task

@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 )
 
 // containerSpec returns the description of a workload's container, or nil if it has none.
@@ -160,7 +161,7 @@ func (s *shim) execInside(c *net.UnixConn, req request, files [3]*os.File) {
 func (s *shim) probeInside(command []string, timeout time.Duration, reply *message) error {
 	r, w, err := os.Pipe() // without one, containerd gives the command files that it cannot write to
 	if err != nil {
-		return err
+		return blame.Runtime(err)
 	}
 	output := make(chan []byte, 1)
 	go func() {
@@ -171,8 +172,11 @@ func (s *shim) probeInside(command []string, timeout time.Duration, reply *messa
 	}()
 	p, err := s.startInside(executor.Exec{Command: command, Stdout: w, Stderr: w})
 	w.Close()
-	if err != nil {
+	if errors.Is(err, errGone) {
 		return err
+	}
+	if err != nil {
+		return blame.Runtime(err) // a missing command has its own cause
 	}
 	name, ended := "the image's health check", make(chan error, 1)
 	if len(command) > 0 {
@@ -183,7 +187,7 @@ func (s *shim) probeInside(command []string, timeout time.Duration, reply *messa
 		var err error
 		code, err = p.Wait()
 		if code != 0 {
-			err = cmp.Or(err, fmt.Errorf("%s ended with status %d", name, code))
+			err = cmp.Or(blame.Runtime(err), fmt.Errorf("%s ended with status %d", name, code))
 		}
 		ended <- err
 	}()

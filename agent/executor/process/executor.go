@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/signals"
 )
 
@@ -171,14 +173,14 @@ func (e *Executor) Signal(id swarmnet.TaskID, signal string) error {
 	return h.ask(request{Op: "signal", Signal: int(sig)}, writeTimeout)
 }
 
-// Probe implements executor.Executor.
+// Probe implements executor.Executor. If the check could not be run, the error has a cause of the node.
 func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe) error {
 	h, err := e.get(id)
 	if err != nil {
 		return err
 	}
 	if h.paused() {
-		return executor.ErrUnavailable // the last verdict stays
+		return swarmnet.CausePassing.Errorf("paused: %w", executor.ErrUnavailable)
 	}
 	req := request{Op: "probe", Command: p.Command, Path: p.Path, Timeout: p.Timeout}
 	if p.Addr.IsValid() {
@@ -187,6 +189,14 @@ func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe
 	_, answer, err := h.askWith(req, p.Timeout+execTimeout, false)
 	if p.Result != nil {
 		p.Result.ExitCode, p.Result.Output = answer.code, answer.output
+	}
+	if err == nil || errors.Is(err, errGone) {
+		return err
+	}
+	unanswered := answer.err == nil
+	ofOlderShim := strings.Contains(err.Error(), "OCI runtime exec failed")
+	if unanswered || ofOlderShim {
+		return blame.Runtime(err)
 	}
 	return err
 }

@@ -11,6 +11,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 )
 
 // probe runs a health check in the sandbox. It adds the result of a container's command to reply.
@@ -72,7 +74,7 @@ func (s *shim) probeCommand(command []string, timeout time.Duration) error {
 	}
 	if err != nil {
 		s.mu.Unlock()
-		return err
+		return blame.Runtime(err) // a missing command has its own cause
 	}
 	s.probes[pid] = ended
 	s.mu.Unlock()
