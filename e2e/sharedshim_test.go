@@ -108,3 +108,22 @@ func TestContainersLongKeepTheirShimsThroughVersions(t *testing.T) {
 	p.supervised("old")
 	p.supervised("kept")
 }
+
+func TestContainersLongAreAdoptedFromAStalledShim(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	p.types("n1", "network create app")
+	p.types("n1", "run -d --name kept --network app"+echoing)
+	p.types("n1", "run -d --name removed"+echoing)
+	p.types("n1", "run -d --name program -- sleep 1d")
+	p.stopDaemon("n1")
+	p.sh("n1", "pgrep -f '^swarmnet shim( containers)?$' >/run/stalled; kill -STOP $(cat /run/stalled)")
+	p.startDaemon("n1")
+	p.types("n1", "rm -f removed")
+	p.awaitContainers("n1", 1)
+
+	p.sh("n1", "kill -CONT $(cat /run/stalled)")
+	p.printsSoon("Name:", "exec", "kept", "nslookup", "-type=a", "kept.")
+	p.gives("exec program echo inside", "inside")
+	p.supervised("kept")
+}

@@ -92,6 +92,9 @@ func (r *runner) attach(want desired.Task, w executor.Status) {
 		return
 	case !r.attached:
 		socks, err := r.sockets(held)
+		if swarmnet.CauseOf(err).Code == swarmnet.CauseRuntime {
+			return // its shim is stalled, and wakes the runner when it answers
+		}
 		if err == nil {
 			err = r.cfg.Resolver.Attach(want, socks)
 		}

@@ -66,7 +66,7 @@ func New(cfg Config) (*Executor, error) {
 	}
 	e := &Executor{cfg: cfg, held: map[swarmnet.TaskID]*holding{}}
 	var g errgroup.Group
-	g.SetLimit(16)
+	g.SetLimit(parallelAdoptions)
 	for _, entry := range entries {
 		g.Go(func() error { return e.adopt(swarmnet.TaskID(entry.Name())) })
 	}
@@ -92,7 +92,10 @@ func (e *Executor) adopt(id swarmnet.TaskID) error {
 	conn, dialErr := dial(dir)
 	if dialErr == nil {
 		h := newHolding(id, dir, conn)
-		if err := h.hello(); err == nil {
+		if h.presumeStalled() {
+			e.cfg.Logger.Warn("the shim of a task does not answer: the task stays", "task", swarmnet.ShortID(id))
+		}
+		if h.stalled.Load() || h.hello() == nil {
 			e.restoreLimits(id)
 			h.dropSecrets()
 			e.hold(h)
@@ -181,6 +184,9 @@ func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe
 	}
 	if h.paused() {
 		return swarmnet.CausePassing.Errorf("paused: %w", executor.ErrUnavailable)
+	}
+	if h.stalled.Load() {
+		return errStalled
 	}
 	req := request{Op: "probe", Command: p.Command, Path: p.Path, Timeout: p.Timeout}
 	if p.Addr.IsValid() {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,7 +28,8 @@ type holding struct {
 	dir  string
 	conn *net.UnixConn // nil: the shim had ended before
 
-	gone chan struct{} // closed when the shim ends
+	gone    chan struct{} // closed when the shim ends
+	stalled atomic.Bool   // see presumeStalled
 
 	mu      sync.Mutex
 	rec     record
@@ -51,11 +53,19 @@ func newHolding(id swarmnet.TaskID, dir string, conn *net.UnixConn) *holding {
 	return &holding{id: id, dir: dir, conn: conn, gone: make(chan struct{}), replies: map[uint64]chan reply{}, execs: map[uint64]chan int{}, changed: make(chan struct{})}
 }
 
-// hello reads the first message of the shim.
+// hello is readHello with a deadline.
 func (h *holding) hello() error {
 	if err := h.conn.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
 	}
+	if err := h.readHello(); err != nil {
+		return err
+	}
+	return h.conn.SetReadDeadline(time.Time{})
+}
+
+// readHello reads the first message of the shim.
+func (h *holding) readHello() error {
 	var m message
 	files, err := rawfd.Receive(h.conn, &m, maxMessage)
 	if err != nil {
@@ -73,13 +83,25 @@ func (h *holding) hello() error {
 		}
 		files = append(files, more...)
 	}
-	h.rec, h.dns = *m.Record, files
-	return h.conn.SetReadDeadline(time.Time{})
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closing {
+		closeAll(files)
+		return net.ErrClosed
+	}
+	h.dns = files
+	h.set(*m.Record)
+	return nil
 }
 
 // follow reads messages until the shim ends or is released.
 func (h *holding) follow(changed func()) {
 	changed()
+	if h.stalled.Load() {
+		_ = h.readHello() // if the connection has ended, the next read fails too
+		h.stalled.Store(false)
+		changed()
+	}
 	for {
 		var m message
 		files, err := rawfd.Receive(h.conn, &m, maxMessage)
@@ -233,13 +255,12 @@ func (h *holding) askWith(req request, timeout time.Duration, exec bool, files .
 		exit = make(chan int, 1)
 		h.execs[req.Seq] = exit
 	}
-	err := send(h.conn, req, files...)
-	if err != nil {
-		delete(h.replies, req.Seq)
-		delete(h.execs, req.Seq)
-	}
-	h.mu.Unlock()
-	if err != nil {
+	h.mu.Unlock() // send blocks if the shim is stalled, and the status must stay readable
+	if err := send(h.conn, req, files...); err != nil {
+		h.forget(req.Seq)
+		if h.record().Phase >= executor.Ended {
+			err = errGone
+		}
 		return execution{}, reply{}, err
 	}
 	timer := time.NewTimer(timeout)
@@ -251,24 +272,25 @@ func (h *holding) askWith(req request, timeout time.Duration, exec bool, files .
 		}
 		return execution{h, req.Seq, exit}, got, got.err
 	case <-timer.C:
-		h.mu.Lock()
-		delete(h.replies, req.Seq)
-		delete(h.execs, req.Seq)
-		h.mu.Unlock()
+		h.forget(req.Seq)
 		return execution{}, reply{}, fmt.Errorf("the shim of task %s did not answer within %s", swarmnet.ShortID(h.id), timeout)
 	}
 }
 
-// forget stops waiting for an exit status.
+// forget stops waiting for a reply and an exit status.
 func (h *holding) forget(seq uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	delete(h.replies, seq)
 	delete(h.execs, seq)
 }
 
 func (h *holding) sockets() (*executor.Sockets, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.stalled.Load() {
+		return nil, errStalled
+	}
 	if len(h.dns) < dnsSockets {
 		return nil, fmt.Errorf("task %s has no resolver sockets", swarmnet.ShortID(h.id))
 	}
