@@ -93,3 +93,18 @@ func TestContainersLongKeepTheirHealthWithoutRunc(t *testing.T) {
 	p.types("n1", "exec "+task+" rm /bin/sh")
 	p.printsSoon("unhealthy: command not found", "service", "ps", "--no-trunc", "web")
 }
+
+func TestContainersLongGetOOMScoresByReservation(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	const tenth = "--reserve-memory $(awk '/MemTotal/ { print int($2 / 10) - 1 }' /proc/meminfo)k"
+	for kind, workload := range map[string]string{"container": quietWhoami, "program": " --"} {
+		for score, flags := range map[string]string{"1000": "", "900": tenth, "950": tenth + " --oom-score-adj 950"} {
+			p.types("n1", "service create -d --name "+kind+score+" "+flags+workload+
+				" sh -c 'cat /proc/self/oom_score_adj; sleep 1d'")
+			p.awaitOutput("n1", "swarmnet service logs --raw "+kind+score, "^"+score+"$")
+		}
+	}
+	p.awaitOutput("n1", "for p in $(pgrep -f '^swarmnet shim'); do cat /proc/$p/oom_score_adj; done | sort -u",
+		"^"+p.sh("n1", "cat /proc/self/oom_score_adj")+"$")
+}

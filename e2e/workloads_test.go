@@ -62,7 +62,7 @@ func TestE2EWorkloadsInheritNothing(t *testing.T) {
 	t.Parallel()
 	c, _ := preparedHost(t, "umask 077; ulimit -n 4000; ulimit -Sn 777; echo 300 >/proc/self/oom_score_adj")
 	const settings = "umask; ulimit -Sn; ulimit -Hn; cat /proc/self/oom_score_adj"
-	c.sandboxPrints("", settings+"; ls /proc/$$/fd", "0022 4000 4000 0 0 1 2")
+	c.sandboxPrints("", settings+"; ls /proc/$$/fd", "0022 4000 4000 1000 0 1 2")
 	c.sandboxPrints("--ulimit nofile=20:30 --oom-score-adj 9", settings, "0022 20 30 9")
 	c.sandboxPrints("-u nobody", "cd /etc; cat resolv.conf hosts hostname nsswitch.conf >/dev/null", "")
 	c.sandboxPrints("-u nobody", "echo err >/dev/stderr; echo out >/dev/stdout", "out")

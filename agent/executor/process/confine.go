@@ -33,6 +33,7 @@ type confinement struct {
 	Limits          swarmnet.Limits
 	Ulimits         []swarmnet.Ulimit
 	OOMScoreAdj     int
+	DefaultOOMScore int    // counts if OOMScoreAdj is 0
 	Dropped, Added  uint64 // capabilities; Added are those that the workload asks for by name
 	NoNewPrivileges bool
 	// Settings is as in executor.Spec. It is empty in the files of a daemon of feature level 3 or lower.
@@ -43,6 +44,7 @@ type confinement struct {
 func (p Policy) confine(spec executor.Spec) (confinement, error) {
 	c := confinement{
 		Limits: spec.Limits, Ulimits: slices.Clone(spec.Ulimits), OOMScoreAdj: spec.OOMScoreAdj,
+		DefaultOOMScore: defaultOOMScore(spec.Settings.Resources.Reservations.MemoryBytes),
 		Settings:        spec.Settings,
 		Dropped:         ^spec.Privileges.Capabilities(p.Privileges.Capabilities(^uint64(0))),
 		Added:           swarmnet.CapabilitySet(spec.Privileges.CapAdd),

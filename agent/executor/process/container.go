@@ -29,6 +29,7 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 		Engine: p.Containers.Config, Task: spec, Cgroup: c.Cgroup.ForRuntime(),
 		Capabilities: spec.Privileges.Capabilities(defaults),
 	}
+	s.Task.OOMScoreAdj = cmp.Or(c.OOMScoreAdj, c.DefaultOOMScore)
 	s.Task.Ulimits, s.Task.Privileges.NoNewPrivileges = nil, &c.NoNewPrivileges
 	for _, u := range withOwnUlimits(c.Ulimits) { // the others would be containerd's
 		s.Task.Ulimits = append(s.Task.Ulimits, withinKernel(u))

@@ -21,7 +21,9 @@ func (c confinement) inheritable() bool {
 // forkDirect starts an entry that inherits its settings from the shim. This saves the start of `swarmnet shim enter`,
 // which costs several times as much as a usual health check.
 func (e entry) forkDirect(stdio [3]*os.File, tty bool) (int, error) {
-	if err := cmp.Or(setOOMScore(e.OOMScoreAdj), setUlimits(e.Ulimits)); err != nil {
+	own := ownOOMScore()
+	defer func() { _ = setOOMScore(own) }() // a process may always return to its former score
+	if err := cmp.Or(e.takeOOMScore(), setUlimits(e.Ulimits)); err != nil {
 		return 0, err
 	}
 	return e.Cgroup.ForkExec(e.Path, e.Command, &syscall.ProcAttr{

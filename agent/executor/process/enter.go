@@ -3,12 +3,10 @@ package process
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"runtime"
-	"strconv"
 	"syscall"
 
 	"github.com/swarmnet/swarmnet"
@@ -78,7 +76,7 @@ func enterMain() int {
 }
 
 func (e entry) enter() error {
-	if err := setOOMScore(e.OOMScoreAdj); err != nil {
+	if err := e.takeOOMScore(); err != nil {
 		return err
 	}
 	if err := e.cgroupError(e.Cgroup.Join()); err != nil {
@@ -95,13 +93,4 @@ func (e entry) enter() error {
 			Errorf("%w: its directory %s: %w", executor.ErrNotExecutable, e.Dir, err)
 	}
 	return fmt.Errorf("%w: %s: %w", executor.ErrNotExecutable, e.Path, syscall.Exec(e.Path, e.Command, e.Env))
-}
-
-func setOOMScore(score int) error {
-	// A daemon without CAP_SYS_RESOURCE may be unable to lower its score to the default.
-	err := os.WriteFile("/proc/self/oom_score_adj", []byte(strconv.Itoa(score)), 0)
-	if err != nil && score != 0 {
-		return fmt.Errorf("cannot set the OOM score %d: %w", score, errors.Unwrap(err))
-	}
-	return nil
 }
