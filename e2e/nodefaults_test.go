@@ -2,7 +2,10 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/lab"
@@ -72,6 +75,11 @@ func TestContainersLongBlameAFullDisk(t *testing.T) {
 		p.sh("n1", "umount -l "+tasksDir)
 	}
 
+	p.serveRegistry("n1").Push("1", release(t, "one", 16<<20))
+	p.sh("n1", "mount -o remount,size=$(($(df -k --output=used "+images+" | tail -1) + 8192))k "+images)
+	p.rejects("pull", swarmnet.CauseNoSpace, "--dns 192.0.2.254 --image "+localRegistry+"/app:1")
+	p.sh("n1", "mount -o remount,size=256m "+images)
+
 	p.awaitContainers("n1", 0)
 	p.sh("n1", "mount -o remount,nr_inodes=$(($(df --output=iused "+images+" | tail -1) + 1)) "+images)
 	p.rejects("inodes", swarmnet.CauseNoSpace, quietWhoami)
@@ -90,7 +98,7 @@ func TestContainersLongKeepTheirHealthWithoutRunc(t *testing.T) {
 	p.awaitOutput("n1", "cat "+p.Log("n1"), "a health check runs again")
 	p.gives("service ps -q web", task)
 
-	p.types("n1", "exec "+task+" rm /bin/sh")
+	p.types("n1", "exec "+task+" busybox rm /bin/sh")
 	p.printsSoon("unhealthy: command not found", "service", "ps", "--no-trunc", "web")
 }
 
@@ -107,4 +115,88 @@ func TestContainersLongGetOOMScoresByReservation(t *testing.T) {
 	}
 	p.awaitOutput("n1", "for p in $(pgrep -f '^swarmnet shim'); do cat /proc/$p/oom_score_adj; done | sort -u",
 		"^"+p.sh("n1", "cat /proc/self/oom_score_adj")+"$")
+}
+
+// hangMount mounts a FUSE file system on n1 whose server never answers.
+func (p page) hangMount(dir string) (end func()) {
+	p.t.Helper()
+	if _, err := os.Stat("/dev/fuse"); err != nil {
+		p.t.Skip(err)
+	}
+	server := p.sh("n1", "mkdir -p "+dir+`; exec 9<>/dev/fuse
+		mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0,allow_other hung `+dir+`
+		setsid sleep 1d </dev/null >/dev/null 2>&1 & echo $!`)
+	return func() { p.sh("n1", "kill "+server+"; umount -l "+dir) }
+}
+
+func TestContainersLongStartBesideAHungMount(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	p.types("n1", "volume create --label a=b data")
+	defer p.hangMount(p.volumesOf("n1") + "/data")()
+	end := p.hangMount("/run/hung")
+	p.stopDaemon("n1")
+	p.startDaemon("n1")
+	const bind = "--mount type=bind,src=/run/hung,dst=/mnt,ro"
+	stuck := map[string]string{
+		"containers": "--replicas 9 " + bind + quietWhoami,
+		"programs":   "--replicas 9 " + bind + " -- sleep 1d",
+		"volume":     "--mount src=data,dst=/mnt" + quietWhoami,
+	}
+	for name, args := range stuck {
+		p.mustSoon("n1", strings.Fields("service create -d --name "+name+" "+args)...)
+		p.printsSoon("waiting for a file system", "service", "ps", "--no-trunc", name)
+	}
+	p.awaitOutput("n1", "pgrep -f '^swarmnet shim( containers)?$'", "^$")
+	p.types("n1", "service create --name web --mount src=other,dst=/mnt"+quietWhoami)
+	p.types("n1", "volume ls && swarmnet system df")
+	p.types("n1", "doctor || test $? = 1")
+	for name := range stuck {
+		p.awaitRejection(name, swarmnet.CauseStuck)
+	}
+	p.types("n1", "service rm containers volume")
+	end()
+	p.awaitRunning("programs", 9)
+}
+
+// The node checks no directory of PATH beforehand, so these starts hang in their shims.
+func TestContainersLongStartBesideHungShims(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	defer p.hangMount("/run/hung")()
+	const shims = "pgrep -cf '^swarmnet shim$'"
+	p.types("n1", "service create -d --name stuck --replicas 9 --stop-grace-period 1s -e PATH=/run/hung -- sleep 1d")
+	p.awaitOutput("n1", shims, "^9$")
+	p.gives("run --rm"+quietWhoami+" echo started", "started")
+	p.types("n1", "service rm stuck")
+	p.awaitOutput("n1", shims, "^0$")
+}
+
+// The fill begins first, and waits as it would for that of another task.
+func TestContainersLongTellSlowStartsFromStuckOnes(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	defer p.hangMount("/run/hung")()
+	p.types("n1", "volume create data")
+	filler := p.sh("n1", "exec 9<"+p.volumesOf("n1")+"/data; flock 9; setsid sleep 1d >/dev/null 2>&1 & echo $!")
+	const create = "service create -d --restart-condition none --name "
+	p.types("n1", create+"slow --mount src=data,dst=/mnt"+quietWhoami)
+	p.awaitOutput("n1", "ctr -n swarmnet containers ls -q", ".")
+
+	p.sh("n1", `printf '#!/bin/sh\ncase "$*" in *" create "*) exec sleep 1d; esac' >/run/hung-runc
+		chmod +x /run/hung-runc; mount --bind /run/hung-runc $(command -v runc)`)
+	p.types("n1", create+"runc"+quietWhoami)
+	p.types("n1", create+"program -e PATH=/run/hung -- sleep 1d")
+	for range 300 { // the deadline is longer than the usual waits
+		if strings.Contains(strings.ToLower(p.types("n1", "service ps program")), "rejected") {
+			break
+		}
+		time.Sleep(time.Second)
+	}
+	p.awaitRejection("program", swarmnet.CauseStuck)
+	p.awaitRejection("runc", swarmnet.CauseStuck)
+	p.awaitOutput("n1", "pgrep -cf '^sleep 1d'", "^2$") // those of this test
+
+	p.sh("n1", "umount -l $(command -v runc); kill "+filler)
+	p.awaitRunning("slow", 1)
 }

@@ -17,11 +17,12 @@ import (
 type volumes interface {
 	// Mount prepares the volumes for a run of a task, without blocking. If the task must wait, changed will be called.
 	Mount(id swarmnet.TaskID, run uint64, mounts []swarmnet.Mount, changed func()) (waiting string, err error)
+	VolumePath(name string) string
 }
 
 // decide is task.Decide for a node that may be shutting down or may have lost the managers.
 func (r *runner) decide(want desired.Task, in task.Input) task.Output {
-	out := r.awaitData(want, task.Decide(in))
+	out := r.awaitData(want, r.awaitPaths(want.Spec, task.Decide(in)))
 	if out.Action == task.Start {
 		why, err := r.obstacle(want), error(nil)
 		if v, ok := r.cfg.Images.(volumes); ok && why == "" && want.Spec.Container != nil {

@@ -75,6 +75,8 @@ type runner struct {
 	checks     context.CancelFunc // stops the health checks; nil: there are none
 	recheck    *time.Timer        // wakes a second writer
 	fetch      *fetch
+	paths      *pathCheck
+	launching  <-chan error   // the result of a start that launch has not waited for
 	dataCheck  *time.Timer    // repeats awaitData
 	login      swarmnet.Login // with which fetch was begun
 	starts     int

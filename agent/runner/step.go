@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -36,6 +37,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		return false, nil
 	}
 	w := r.workload(want)
+	r.endLaunch(w)
 	if w.Image != nil {
 		if own := want.Spec.Health; own != nil {
 			want.Spec.Health = new(own.WithImage(w.Image.CheckTimes))
@@ -141,6 +143,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 	if err != nil {
 		return err
 	}
+	release = sync.OnceFunc(release)
 	defer release()
 	if r.obstacle(want) != "" { // it has come up during the wait
 		return nil
@@ -171,7 +174,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 	case want.Spec.Hostname == "":
 		spec.Hostname = r.cfg.Hostname
 	}
-	err = r.cfg.Executor.Start(ctx, spec)
+	err = r.launch(ctx, spec, release)
 	if st := r.cfg.Executor.Status(r.id); st.Phase != executor.Absent && st.Run == spec.Run || ctx.Err() != nil {
 		return nil // its status has the result
 	}

@@ -8,15 +8,34 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
+	"github.com/swarmnet/swarmnet/internal/hang"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // MaxPaths limits one request, because the response grows with the number of nodes.
 const MaxPaths = 256
 
+// These limits are below the time for which a manager waits.
+const (
+	pathTimeout = 4 * time.Second
+	findTimeout = pathTimeout + time.Second/2
+)
+
 // Find answers the question of a manager. The directory records has the choices of this node.
 func Find(req *pb.FindPathsRequest, records string) *pb.NodePaths {
+	var own hang.Calls[*pb.NodePaths] // the session cannot reconnect before it has the answer
+	if out, ok := own.Do("", findTimeout, func() *pb.NodePaths { return find(req, records) }); ok {
+		return out
+	}
+	return &pb.NodePaths{Error: "a file system does not answer"}
+}
+
+func find(req *pb.FindPathsRequest, records string) *pb.NodePaths {
+	if err := hang.Check(pathTimeout, req.GetPaths()...); err != nil {
+		return &pb.NodePaths{Error: err.Error()}
+	}
 	out := &pb.NodePaths{}
 	if req.GetEndTest() {
 		removeTokens(req)

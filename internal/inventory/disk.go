@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/hang"
 )
 
 // Store is the directory of a node's volumes.
@@ -29,28 +30,44 @@ type disk struct {
 
 func (d disk) Names() ([]string, error) { return d.VolumeNames() }
 
+// stat does not ask the server of a file system that is mounted on the volume, because that may hang.
+func (d disk) stat(name string, mask int) (st unix.Statx_t, err error) {
+	err = unix.Statx(unix.AT_FDCWD, d.VolumePath(name), unix.AT_STATX_DONT_SYNC, mask, &st)
+	return st, err
+}
+
 func (d disk) Stamp(name string) int64 {
-	var st unix.Stat_t
-	switch err := unix.Stat(d.VolumePath(name), &st); {
+	st, err := d.stat(name, unix.STATX_CTIME)
+	switch {
 	case errors.Is(err, unix.ENOENT):
 		return 0
 	case err != nil:
 		return -1
 	}
-	return st.Ctim.Nano()
+	return max(1, time.Unix(st.Ctime.Sec, int64(st.Ctime.Nsec)).UnixNano()) // a silent server has told no time
 }
 
 // Directory leaves out the device, because its number may change at a boot.
 func (d disk) Directory(name string) uint64 {
-	var st unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, d.VolumePath(name), 0, unix.STATX_INO|unix.STATX_BTIME, &st) != nil {
+	st, err := d.stat(name, unix.STATX_INO|unix.STATX_BTIME)
+	if err != nil {
 		return 0
 	}
 	return st.Ino + uint64(st.Btime.Sec)*uint64(time.Second) + uint64(st.Btime.Nsec)
 }
 
-// Scan uses the change times of the inodes, because programs such as tar set the modification times.
-func (d disk) Scan(name string) (c Contents) {
+var scans hang.Calls[Contents]
+
+// Scan presumes data in a volume that does not answer.
+func (d disk) Scan(name string) Contents {
+	if c, ok := scans.Do(d.VolumePath(name), 2*scanTime, func() Contents { return d.scan(name) }); ok {
+		return c
+	}
+	return Contents{HasData: true, Newest: time.Unix(0, 0).UTC(), Partial: true}
+}
+
+// scan uses the change times of the inodes, because programs such as tar set the modification times.
+func (d disk) scan(name string) Contents {
 	if o, _ := d.VolumeOptions(name); o.Device != "" {
 		return Contents{Hidden: !o.Remote() && o.Type != "tmpfs"}
 	}
@@ -65,6 +82,9 @@ func (d disk) Scan(name string) (c Contents) {
 // Size returns the bytes that the files of a volume take on the node's disk, or an error if ctx ends before.
 func Size(ctx context.Context, s Store, name string) (size uint64, err error) {
 	if err := swarmnet.ValidateVolumeName(name); err != nil {
+		return 0, err
+	}
+	if err := hang.Check(2*scanTime, s.VolumePath(name)); err != nil {
 		return 0, err
 	}
 	linked := map[uint64]bool{}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/containerd/containerd/api/services/tasks/v1"
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -41,12 +42,18 @@ type lists struct {
 	groups  []string
 }
 
-var errStuck = swarmnet.CauseStuck.Errorf("containerd has not started the container within %s", callTimeout)
-
 // Start starts a container with these standard files. The caller closes them.
 func Start(s Spec, files [3]*os.File) (*Container, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	deadline := time.AfterFunc(callTimeout, cancel)
+	defer deadline.Stop()
+	progress := func() {
+		deadline.Reset(callTimeout)
+		if s.Progress != nil {
+			s.Progress()
+		}
+	}
 	k := &Container{engine: New(s.Engine), id: string(s.Task.ID), cgroup: s.cgroup(), dir: s.Dir, lists: new(lists)}
 	k.engine.revoked = s.Revoked
 	defer k.engine.Close() // most containers need no connection before their end
@@ -66,7 +73,7 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 	k.main = &Process{engine: k.engine, container: k.id, std: std}
 	reachedRunc := false
 	err = k.engine.insist(ctx, func(c *client) error {
-		mounts, err := k.prepare(ctx, c, s)
+		mounts, err := k.prepare(ctx, c, s, progress)
 		if err != nil {
 			return err
 		}

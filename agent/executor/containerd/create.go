@@ -82,7 +82,7 @@ func (c *client) newBase(ctx context.Context, image string) (base, error) {
 
 // prepare creates the container's record and files, or takes over those of an earlier run. It returns the mounts of the
 // files. The record comes first, because containerd collects files without one.
-func (k *Container) prepare(ctx context.Context, c *client, s Spec) ([]*types.Mount, error) {
+func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress func()) ([]*types.Mount, error) {
 	b, existed, err := c.baseFor(ctx, k.id, s.Task.Container.Image)
 	if err != nil {
 		return nil, err
@@ -117,6 +117,7 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec) ([]*types.Mo
 	err = netns.WithOwnMounts(nil, func() error {
 		return withRoot(mounts, filepath.Join(s.Dir, "root"), unix.MS_RDONLY, func(root string) (err error) {
 			k.settings.User, err = lookUpUser(root, cmp.Or(s.Task.User, b.Config.User), k.groups)
+			defer whileAnswering(volumes, progress)()
 			return cmp.Or(err, fillAll(volumes, root))
 		})
 	})

@@ -22,6 +22,8 @@ const maxScript = 64 << 10
 // PostgresDir returns the data directory of the PostgreSQL server that a task's container starts, or "". The container
 // must exist, or its image must have been fetched.
 func (e *Engine) PostgresDir(ctx context.Context, id swarmnet.TaskID, spec swarmnet.TaskSpec) (dir string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	err = e.insist(ctx, func(c *client) error {
 		b, _, err := c.baseFor(ctx, string(id), spec.Container.Image)
 		if err != nil {
@@ -37,6 +39,9 @@ func (e *Engine) PostgresDir(ctx context.Context, id swarmnet.TaskID, spec swarm
 			return nil
 		})
 	})
+	if err != nil && ctx.Err() == context.DeadlineExceeded {
+		return "", errStuck
+	}
 	return dir, err
 }
 

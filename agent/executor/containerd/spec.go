@@ -44,6 +44,8 @@ type Spec struct {
 	Cgroup string `json:",omitempty"`
 	// Revoked reports whether the container may belong to a later run. No request is then sent. It may be nil.
 	Revoked func() bool `json:"-"`
+	// Progress is called every few seconds while a slow start is not stuck. It may be nil.
+	Progress func() `json:"-"`
 }
 
 // DefaultCapabilities returns the set that images expect, because Docker grants it.

@@ -12,11 +12,21 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/hang"
 	"github.com/swarmnet/swarmnet/internal/netns"
 )
 
 // mounted calls use in the root of a container that does not run. It fills empty volumes first, as the start would.
 func (f Files) mounted(ctx context.Context, c *client, b base, use func() error) error {
+	for _, m := range f.Spec.Mounts { // the caller's lock keeps the container from being removed
+		source := m.Source
+		if m.Type == swarmnet.MountVolume {
+			source = f.Engine.VolumePath(source)
+		}
+		if err := hang.Check(mountTimeout, source); err != nil {
+			return err
+		}
+	}
 	snapshot, err := c.files(ctx, string(f.ID), b)
 	if err != nil {
 		return err

@@ -68,7 +68,10 @@ func (cfg Config) VolumeOptions(name string) (o swarmnet.VolumeOptions, err erro
 	return o, err
 }
 
-func exists(path string) bool { return unix.Access(path, unix.F_OK) == nil }
+// exists does not ask the server of a file system that is mounted on path, because its callers hold locks.
+func exists(path string) bool {
+	return unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, 0, new(unix.Statx_t)) == nil
+}
 
 func isEmpty(dir string) bool {
 	f, err := os.OpenFile(dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)

@@ -127,7 +127,12 @@ func (e *Executor) hold(h *holding) {
 		e.cfg.Changed(h.id)
 		return
 	}
-	e.wg.Go(func() { h.follow(func() { e.cfg.Changed(h.id) }) })
+	followed := make(chan struct{})
+	e.wg.Go(func() { h.watchStart(followed) })
+	e.wg.Go(func() {
+		defer close(followed)
+		h.follow(func() { e.cfg.Changed(h.id) })
+	})
 }
 
 func (e *Executor) get(id swarmnet.TaskID) (*holding, error) {

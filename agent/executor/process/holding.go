@@ -30,6 +30,7 @@ type holding struct {
 
 	gone    chan struct{} // closed when the shim ends
 	stalled atomic.Bool   // see presumeStalled
+	stuck   atomic.Bool   // see watchStart
 
 	mu      sync.Mutex
 	rec     record
@@ -161,6 +162,9 @@ func (h *holding) lastRecord() record {
 
 // finish stores the last record of a shim that has ended.
 func (h *holding) finish(rec record) {
+	if h.stuck.Load() && rec.Phase == executor.Starting {
+		rec = h.endStuck(rec)
+	}
 	if rec.Phase != executor.Ended {
 		rec.Phase = executor.Lost
 		containerd.Kill(h.id, rec.PID) // a container would outlive its shim

@@ -45,7 +45,10 @@ func (e *Executor) Stop(id swarmnet.TaskID, signal string, grace time.Duration) 
 // stop tells the shim to stop its workload. A shim that does not answer is killed after grace.
 func (h *holding) stop(sig syscall.Signal, grace time.Duration) error {
 	err := h.ask(request{Op: "stop", Signal: int(sig), Grace: grace}, writeTimeout)
-	_ = h.freezer().Thaw() // it may have ended
+	_ = h.freezer().Thaw()                                   // it may have ended
+	if err == nil && h.record().Phase == executor.Starting { // a start that hangs would not notice
+		time.AfterFunc(later(grace, killMargin), h.killIfStarting)
+	}
 	if err == nil || errors.Is(err, errGone) {
 		return nil
 	}

@@ -1,0 +1,120 @@
+package runner
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/internal/hang"
+)
+
+// A start that hangs must hold neither a slot nor its runner, for which the node's acknowledgements wait.
+
+const (
+	// pathTimeout is the time after which a task is rejected if one of its paths has not answered.
+	pathTimeout = 30 * time.Second
+	// pathPatience is the time for which the runner itself waits for them.
+	pathPatience = 200 * time.Millisecond
+	// slotTime is the longest time for which a start has a slot. A slower one continues without.
+	slotTime = 5 * time.Second
+)
+
+// pathCheck is the check of the paths for one run of a task.
+type pathCheck struct {
+	run  uint64
+	done chan struct{}
+	err  error
+}
+
+// awaitPaths holds back a start until the task's paths have answered. So a hung mount blocks one thread of the daemon,
+// instead of a shim and a runc for each attempt.
+func (r *runner) awaitPaths(spec swarmnet.TaskSpec, out task.Output) task.Output {
+	if out.Action != task.Start {
+		return out
+	}
+	if r.paths == nil || r.paths.run != r.sandboxRun {
+		r.paths = r.checkPaths(r.pathsOf(spec))
+	}
+	select {
+	case <-r.paths.done:
+	default:
+		st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: "waiting for a file system to answer"}
+		return task.Output{Status: st, Sandbox: true}
+	}
+	if r.paths.err != nil {
+		return rejected(r.paths.err)
+	}
+	return out
+}
+
+func (r *runner) checkPaths(paths []string) *pathCheck {
+	check := &pathCheck{run: r.sandboxRun, done: make(chan struct{})}
+	go func() {
+		check.err = hang.Check(pathTimeout, paths...)
+		close(check.done)
+	}()
+	select {
+	case <-check.done:
+	case <-time.After(pathPatience):
+		go func() {
+			<-check.done
+			r.poke()
+		}()
+	}
+	return check
+}
+
+// pathsOf returns the paths of the node that the start of a task uses.
+func (r *runner) pathsOf(spec swarmnet.TaskSpec) (paths []string) {
+	store, hasVolumes := r.cfg.Images.(volumes)
+	for _, m := range spec.Mounts {
+		switch {
+		case m.Type == swarmnet.MountBind:
+			paths = append(paths, m.Source)
+		case m.Type == swarmnet.MountVolume && hasVolumes && spec.Container != nil:
+			paths = append(paths, store.VolumePath(m.Source))
+		}
+		if spec.Container == nil {
+			paths = append(paths, m.Target)
+		}
+	}
+	if spec.Container == nil {
+		paths = append(paths, spec.Dir)
+		paths = append(paths, spec.Command[:min(1, len(spec.Command))]...)
+	} else {
+		for _, d := range spec.Container.Devices {
+			paths = append(paths, d.Source)
+		}
+	}
+	return slices.DeleteFunc(paths, func(path string) bool { return !filepath.IsAbs(path) })
+}
+
+// launch starts the workload. After slotTime it calls release, and returns as soon as the executor has a status for it.
+func (r *runner) launch(ctx context.Context, spec executor.Spec, release func()) error {
+	result := make(chan error, 1)
+	go func() { result <- r.cfg.Executor.Start(ctx, spec) }()
+	for {
+		select {
+		case err := <-result:
+			return err
+		case <-time.After(slotTime):
+		}
+		release()
+		if r.cfg.Executor.Status(r.id).Phase == executor.Starting {
+			r.launching = result
+			return nil
+		}
+	}
+}
+
+// endLaunch lets a slow start clean up when it is over, before the next run can begin.
+func (r *runner) endLaunch(w executor.Status) {
+	if r.launching != nil && w.Phase != executor.Starting {
+		<-r.launching
+		r.launching = nil
+	}
+}
