@@ -159,7 +159,8 @@ type Node struct {
 	Applied uint64
 	// Degraded are the published ports that the node cannot publish, ordered, from its agent's last report.
 	Degraded []DegradedPort
-	// Failures are the parts of the desired state that the node fails to apply, from its agent's last report.
+	// Failures are the parts of the desired state that the node fails to apply, and its Conditions, from its agent's
+	// last report.
 	Failures []PartFailure
 	// SpecUpdated is the revision in which Spec was last changed. It is 0 below feature level 2.
 	SpecUpdated uint64

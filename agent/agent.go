@@ -73,6 +73,7 @@ type Agent struct {
 	hasMAC                  atomic.Bool  // the last description has a MAC
 	routes                  reportedRoutes
 	containerd              containerdWatch
+	host                    hostWatch
 
 	mu    sync.Mutex
 	set   swarmnet.AssignmentSet // the last one that was planned

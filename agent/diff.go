@@ -32,7 +32,7 @@ func (a *Agent) Diff(ctx context.Context) (swarmnet.NodeDiff, error) {
 	}
 	a.diffSandboxes(ctx, &d, r.Live)
 	for _, f := range a.Failures() {
-		if f.Part != swarmnet.PartGossip && !f.OfPaths() { // they are no matter of the kernel
+		if f.Part != swarmnet.PartGossip && !f.OfPaths() && !f.OfHost() { // they are no matter of the kernel
 			d.Failures = append(d.Failures, f)
 		}
 	}

@@ -42,7 +42,8 @@ func (f *failures) step(now time.Time, is []swarmnet.PartFailure) []swarmnet.Par
 			first = now
 		}
 		since[x.Part] = first
-		if now.Sub(first) < failingFor && x.Part != swarmnet.PartManager || len(out) == mostFailing {
+		mayPass := x.Part != swarmnet.PartManager && !x.OfHost()
+		if mayPass && now.Sub(first) < failingFor || len(out) == mostFailing {
 			continue
 		}
 		i := slices.IndexFunc(f.reported, func(y swarmnet.PartFailure) bool { return y.Part == x.Part })
@@ -59,7 +60,7 @@ func (f *failures) step(now time.Time, is []swarmnet.PartFailure) []swarmnet.Par
 	return out
 }
 
-// Failures returns the parts of its desired state that this node fails to apply.
+// Failures returns the parts of its desired state that this node fails to apply, and its conditions.
 func (a *Agent) Failures() []swarmnet.PartFailure {
 	a.failing.mu.Lock()
 	defer a.failing.mu.Unlock()
@@ -82,6 +83,9 @@ func (a *Agent) reportFailures() {
 	}
 	if err := a.managerErr.Load(); err != nil && *err != nil {
 		now = append(now, swarmnet.PartFailure{Part: swarmnet.PartManager, Why: oneLine(*err)})
+	}
+	for _, f := range a.host.Found() {
+		add(f.Part, reconcile.Status{Err: errors.New(f.Why)})
 	}
 	add(swarmnet.PartNetworks, a.fabric.Status())
 	if a.parts.tunnelErr != nil {

@@ -96,6 +96,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	}
 	if look && a.inCluster() {
 		a.followRoutes()
+		a.followConditions(ctx, tasks)
 	}
 	if changed && a.inCluster() {
 		a.rotateKey(r)

@@ -31,6 +31,7 @@ func (n node) Report(t desired.Task, st swarmnet.TaskStatus) error {
 	}
 	if n.a.inCluster() {
 		n.a.session.Report(t.ID, st)
+		n.a.suspectHost(st)
 	}
 	return nil
 }

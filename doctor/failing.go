@@ -15,6 +15,11 @@ func failing(f Facts) []Finding {
 		if p.Part == swarmnet.PartFirewall || p.Part == swarmnet.PartManager || p.Part == swarmnet.PartGossip {
 			continue // other checks report them
 		}
+		if p.OfHost() {
+			found := p.Why + ": the node is the last choice for new tasks"
+			out = append(out, Finding{p.Part, Wrong, found, ConditionCure(p.Part)})
+			continue
+		}
 		if p.OfPaths() {
 			out = append(out, Finding{"data-path", Wrong, p.Why + ": the tasks there are avoided",
 				"let them pass in both directions, in the hosts' firewalls and in the network between them"})
@@ -36,4 +41,15 @@ func failing(f Facts) []Finding {
 		}
 	}
 	return out
+}
+
+// ConditionCure returns the fix for the part of a failure for which OfHost holds.
+func ConditionCure(part string) string {
+	switch part {
+	case swarmnet.PartDisk:
+		return "free some space; `swarmnet system df` shows what images and volumes take"
+	case swarmnet.PartRuntime:
+		return "check `runc --version` and `systemctl status containerd`, and reinstall what is broken"
+	}
+	return "repair or unmount the file system that does not answer"
 }

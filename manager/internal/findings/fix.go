@@ -6,13 +6,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-)
-
-// These are the fixes for the faults of a node.
-const (
-	fixSpace   = "free some space; `swarmnet system df` shows what images and volumes take"
-	fixRuntime = "check `runc --version` and `systemctl status containerd`, and reinstall what is broken"
-	fixStuck   = "repair or unmount the file system that does not answer"
+	"github.com/swarmnet/swarmnet/doctor"
 )
 
 // fix returns what a user can do about the cause of a task's failure or wait, or "" if that is unknown.
@@ -47,11 +41,11 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 	case swarmnet.CauseContainerd:
 		return "on " + in.names(t.Node) + ": `systemctl restart containerd`"
 	case swarmnet.CauseNoSpace:
-		return "on " + in.names(t.Node) + ": " + fixSpace
+		return "on " + in.names(t.Node) + ": " + doctor.ConditionCure(swarmnet.PartDisk)
 	case swarmnet.CauseRuntime:
-		return "on " + in.names(t.Node) + ": " + fixRuntime
+		return "on " + in.names(t.Node) + ": " + doctor.ConditionCure(swarmnet.PartRuntime)
 	case swarmnet.CauseStuck:
-		return "on " + in.names(t.Node) + ": " + fixStuck
+		return "on " + in.names(t.Node) + ": " + doctor.ConditionCure(swarmnet.PartStarts)
 	case swarmnet.CauseImage, swarmnet.CauseDenied, swarmnet.CauseNotInRegistry:
 		return cmp.Or(strings.Join(details(), ", or "), "name an image that the node can get with "+
 			update(s, "--image", "IMAGE")+"; a private one needs --with-registry-auth")

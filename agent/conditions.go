@@ -1,0 +1,107 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/internal/conditions"
+	"github.com/swarmnet/swarmnet/internal/diskspace"
+	"github.com/swarmnet/swarmnet/internal/hang"
+)
+
+// probeTimeout limits the wait for a file system.
+const probeTimeout = 2 * time.Second
+
+// hostWatch is the state of followConditions.
+type hostWatch struct {
+	conditions.Watch
+	looking  atomic.Bool
+	usages   hang.Calls[diskspace.Usage]
+	imageDir *string // nil until containerd has answered
+}
+
+// followConditions looks for faults of the host. It does not block.
+func (a *Agent) followConditions(ctx context.Context, wg *sync.WaitGroup) {
+	w := &a.host
+	if w.looking.Swap(true) {
+		return
+	}
+	wg.Go(func() {
+		defer w.looking.Store(false)
+		for _, err := range a.runners.Unchecked() {
+			w.Suspect(swarmnet.CauseOf(err), err.Error(), time.Now())
+		}
+		was := w.Found()
+		w.Look(ctx, hostProbes{a}, time.Now())
+		switch is := w.Found(); {
+		case slices.Equal(was, is) || ctx.Err() != nil:
+			return
+		case len(is) == 0:
+			a.cfg.Logger.Info("this node has no condition any more")
+		default:
+			a.cfg.Logger.Warn("this node is the last choice for new tasks", "conditions", fmt.Sprint(is))
+		}
+		a.wakePlan()
+	})
+}
+
+// suspectHost probes the host at once if a start has failed through a fault of the node.
+func (a *Agent) suspectHost(st swarmnet.TaskStatus) {
+	if st.Cause.OfNode() {
+		a.host.Suspect(st.Cause, st.Err, time.Now())
+		a.lookAgain.Store(true)
+		a.wakePlan()
+	}
+}
+
+// hostProbes implements conditions.Host.
+type hostProbes struct{ a *Agent }
+
+func (h hostProbes) Dirs(ctx context.Context) []conditions.Dir {
+	cfg := &h.a.cfg
+	dirs := []conditions.Dir{{Path: cfg.DataDir, Use: "its state"}, {Path: cfg.RunDir, Use: "tasks"}}
+	if dir := h.imageDir(ctx); dir != "" {
+		dirs = append(dirs, conditions.Dir{Path: filepath.Dir(dir), Use: "images"})
+	}
+	return dirs
+}
+
+func (h hostProbes) imageDir(ctx context.Context) string {
+	engine, w := h.a.cfg.Workloads.Containers, &h.a.host
+	if engine.Version() == "" {
+		w.imageDir = nil // the next containerd may have another
+		return ""
+	}
+	if w.imageDir == nil {
+		dir, err := engine.ContentDir(ctx)
+		if err != nil {
+			return ""
+		}
+		w.imageDir = &dir
+	}
+	return *w.imageDir
+}
+
+func (h hostProbes) Usage(path string) diskspace.Usage {
+	usage, _ := h.a.host.usages.Do(path, probeTimeout, func() diskspace.Usage {
+		usage, _ := diskspace.Of(path) // an unknown size is no limit
+		return usage
+	})
+	return usage
+}
+
+func (h hostProbes) CheckRuntime(ctx context.Context) error {
+	engine := h.a.cfg.Workloads.Containers
+	if engine.Version() == "" {
+		return nil // the node's description says that already
+	}
+	return engine.CheckRuntime(ctx)
+}
+
+func (hostProbes) Answers(path string) bool { return hang.Check(probeTimeout, path) == nil }

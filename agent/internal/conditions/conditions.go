@@ -1,0 +1,164 @@
+// Package conditions finds the faults of a host that make it the last choice for new tasks. A failed start only raises
+// a suspicion. A probe confirms it and notices the repair, because such a node gets no task that could.
+package conditions
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/diskspace"
+)
+
+const (
+	// A file system is short below both a share and an amount, because a tenth of a large disk is plenty.
+	spaceShare, plentyOfSpace  = 0.1, 2 << 30
+	inodeShare, plentyOfInodes = 0.05, 20_000
+	// recovery raises these limits while a file system is short, so that the condition does not flap.
+	recovery = 1.25
+
+	// runtimePause is the least time between two probes of the runtime.
+	runtimePause = 10 * time.Second
+	// stuckMemory is the time for which a stuck start counts if it names no path that could be probed.
+	stuckMemory = 10 * time.Minute
+	// mostStuck limits the paths that are probed.
+	mostStuck = 16
+)
+
+// Dir is a directory that needs free space.
+type Dir struct{ Path, Use string }
+
+// Host has the probes of a Watch. Each must return after a limited time.
+type Host interface {
+	Dirs(ctx context.Context) []Dir
+	// Usage returns zero if it is unknown.
+	Usage(path string) diskspace.Usage
+	CheckRuntime(ctx context.Context) error
+	Answers(path string) bool
+}
+
+// Watch has the conditions of a host. The zero value has none.
+type Watch struct {
+	mu        sync.Mutex
+	suspected bool                  // the runtime has failed since its last probe
+	stuck     map[string]stuckStart // by path
+	found     []swarmnet.PartFailure
+
+	// Only Look uses these.
+	short      map[string]bool
+	runtimeErr error
+	probed     time.Time
+}
+
+type stuckStart struct {
+	why string
+	at  time.Time
+}
+
+// Suspect takes a failure for which the node may be at fault.
+func (w *Watch) Suspect(cause swarmnet.Cause, why string, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if cause.Code == swarmnet.CauseRuntime {
+		w.suspected = true
+	}
+	if cause.Code == swarmnet.CauseStuck && len(w.stuck) < mostStuck {
+		if w.stuck == nil {
+			w.stuck = map[string]stuckStart{}
+		}
+		w.stuck[cause.Subject] = stuckStart{why, now}
+	}
+}
+
+// Found returns the conditions at the last Look.
+func (w *Watch) Found() []swarmnet.PartFailure {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.found
+}
+
+// Look probes the host. Calls must not overlap.
+func (w *Watch) Look(ctx context.Context, h Host, now time.Time) {
+	found := []swarmnet.PartFailure{
+		{Part: swarmnet.PartDisk, Why: w.disks(ctx, h)},
+		{Part: swarmnet.PartRuntime, Why: w.runtime(ctx, h, now)},
+		{Part: swarmnet.PartStarts, Why: w.starts(h, now)},
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.found = slices.DeleteFunc(found, func(f swarmnet.PartFailure) bool { return f.Why == "" })
+}
+
+// disks names no amounts, because each new text is a write to the managers' log.
+func (w *Watch) disks(ctx context.Context, h Host) string {
+	var found []string
+	short := map[string]bool{}
+	for _, d := range h.Dirs(ctx) {
+		if what := shortage(h.Usage(d.Path), w.short[d.Path]); what != "" {
+			short[d.Path] = true
+			found = append(found, fmt.Sprintf("%s for %s in %s", what, d.Use, d.Path))
+		}
+	}
+	w.short = short
+	return strings.Join(found, "; ")
+}
+
+func shortage(u diskspace.Usage, wasShort bool) string {
+	factor := 1.0
+	if wasShort {
+		factor = recovery
+	}
+	switch {
+	case float64(u.Free) < factor*min(spaceShare*float64(u.Size), plentyOfSpace):
+		return "little space"
+	case float64(u.FreeInodes) < factor*min(inodeShare*float64(u.Inodes), plentyOfInodes):
+		return "few inodes"
+	}
+	return ""
+}
+
+func (w *Watch) runtime(ctx context.Context, h Host, now time.Time) string {
+	if now.Sub(w.probed) >= runtimePause && (w.takeSuspicion() || w.runtimeErr != nil) {
+		w.probed = now
+		err := h.CheckRuntime(ctx)
+		if err == nil || w.runtimeErr == nil { // later errors differ only in the id of the container
+			w.runtimeErr = err
+		}
+	}
+	if w.runtimeErr == nil {
+		return ""
+	}
+	return "containers cannot start: " + w.runtimeErr.Error()
+}
+
+func (w *Watch) takeSuspicion() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	was := w.suspected
+	w.suspected = false
+	return was
+}
+
+func (w *Watch) starts(h Host, now time.Time) string {
+	w.mu.Lock()
+	stuck := maps.Clone(w.stuck)
+	w.mu.Unlock()
+	for _, path := range slices.Sorted(maps.Keys(stuck)) {
+		lasts := now.Sub(stuck[path].at) < stuckMemory
+		if path != "" {
+			lasts = !h.Answers(path)
+		}
+		if lasts {
+			return "a start has hung: " + stuck[path].why
+		}
+		w.mu.Lock()
+		delete(w.stuck, path)
+		w.mu.Unlock()
+	}
+	return ""
+}
