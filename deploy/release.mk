@@ -6,7 +6,7 @@ HOSTS     := .cache/hosts
 MACHINE   := $(HOSTS)/root/usr/bin/containerd
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 
-.PHONY: packages release test-deploy test-deploy-files e2e-hosts e2e-hosts-vm hosts-packages
+.PHONY: packages release test-deploy test-deploy-files e2e-hosts e2e-hosts-vm e2e-year hosts-packages
 
 packages: KINDS := deb,rpm
 release: KINDS := deb,rpm,archive,image,components
@@ -43,6 +43,10 @@ e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filt
 e2e-hosts-vm: build hosts-packages $(MACHINE) ## e2e-hosts with a machine in QEMU
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
+
+e2e-year: build hosts-packages $(MACHINE) traefik ## a year of reboots, deploys and faults on machines with systemd
+	.ci/install busybox-static e2fsprogs openssl postgresql
+	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^TestRehearsedYear$$' -timeout 40m $(REPORT)
 
 hosts-packages:
 	$(MAKE) -s packages ARCHS=$$($(GO) env GOARCH) VERSION=v0.0.1 DIST=$(HOSTS)/packages/old

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labimage"
 	"github.com/swarmnet/swarmnet/lab/labtest"
@@ -32,27 +31,7 @@ func programImageWith(t *testing.T, config map[string]any, name, script string, 
 	files := []labimage.File{
 		{Name: "data/", Mode: 0o700, Owner: 1000}, {Name: "start", Mode: 0o755, Data: []byte(script)},
 	}
-	has := map[string]bool{}
-	library := regexp.MustCompile(`(/\S+) \(0x`)
-	for paths = append(paths, "/usr/bin/flock"); len(paths) > 0; paths = paths[1:] {
-		err := filepath.WalkDir(paths[0], func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || has[path] {
-				return err
-			}
-			data, err := os.ReadFile(path)
-			has[path], files = true, append(files, labimage.File{Name: path[1:], Mode: 0o755, Data: data})
-			if strings.Contains(path, "bin/") {
-				needed, _ := exec.Command("ldd", path).Output() // it fails for a static program
-				for _, m := range library.FindAllSubmatch(needed, -1) {
-					paths = append(paths, string(m[1]))
-				}
-			}
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	files = append(files, imagetest.HostFiles(t, append(paths, "/usr/bin/flock")...)...)
 	config["Cmd"], config["User"] = []string{"sh", "/start"}, "web"
 	if config["Env"] == nil {
 		config["Env"] = []string{"PATH=/bin:/usr/bin"}

@@ -51,8 +51,14 @@ ip link add eth0 address "$mac" type veth peer name "$NODE" netns /proc/self/fd/
 switch ip link set "$NODE" master br0 up
 echo 0 >/proc/sys/net/ipv4/ip_forward # a new namespace has this machine's value
 # The layers of images cannot lie on an overlay. runc needs bpf(2) and a keyring for each container.
-mkdir -p "$DIR/containerd" "$root/var/lib/containerd"
-mount --bind "$DIR/containerd" "$root/var/lib/containerd"
+mkdir -p "$DIR/data" "$root/var/lib/containerd"
+if [ -e "$DIR/data.img" ]; then # a disk that the test may fill
+  mount -n -o loop "$DIR/data.img" "$DIR/data"
+  mkdir -p "$DIR/data/swarmnet" "$root/var/lib/swarmnet"
+  mount --bind "$DIR/data/swarmnet" "$root/var/lib/swarmnet"
+fi
+mkdir -p "$DIR/data/containerd"
+mount --bind "$DIR/data/containerd" "$root/var/lib/containerd"
 # Of /proc/sys, the machine can write only the settings of its own network namespace.
 SYSTEMD_NSPAWN_API_VFS_WRITABLE=network exec systemd-nspawn --quiet --register=no --keep-unit --settings=no \
   --machine="$NODE" --directory="$root" --capability=CAP_NET_ADMIN,CAP_NET_BROADCAST --resolv-conf=off --timezone=off \

@@ -1,4 +1,4 @@
-// Package imagetest makes archives of images with several platforms.
+// Package imagetest makes archives of images with several platforms, and layers with this machine's programs.
 package imagetest
 
 import (

@@ -54,6 +54,7 @@ var steps = []step{
 	{target: "test-deploy", areas: []area{packaging}},
 	{target: "e2e-hosts", areas: []area{packaging}},
 	{target: "e2e-hosts-vm", areas: []area{packaging}},
+	{target: "e2e-year", areas: []area{packaging, planners, executors}},
 	{target: "e2e-kind", areas: []area{packaging}},
 	{target: "test-fresh", areas: []area{tooling}},
 }
