@@ -4,11 +4,11 @@ import "github.com/swarmnet/swarmnet"
 
 // Usable returns the endpoints of a service that accept new connections, in their order.
 //
-// Raft limits the effect of gossip. An endpoint is never usable if it is not placed, if it is to stop, or if its node
-// is down. A row is only used if it comes from the node to which the endpoint is bound. Within these limits, the
+// Raft limits the effect of gossip. An endpoint is never usable if it is not placed, if it is to stop, or if it is
+// Gone. A row is only used if it comes from the node to which the endpoint is bound. Within these limits, the
 // owner's row is newer than the managers' state.
 //
-// A node is in doubt if memberlist considers it dead, or if the managers have just lost its session. Its endpoints
+// A node is in doubt if memberlist considers it dead, or if the managers have lost its session. Its endpoints
 // are only used if no other node has any. If all nodes are in doubt, those are used that memberlist considers alive,
 // because the managers' state may be old. If memberlist considers all of them dead, all are used. Otherwise, a
 // restart of the daemon or a network partition would interrupt a service although its tasks work.
@@ -48,7 +48,7 @@ func ready(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool
 	if ep.Node == "" || ep.Desired != swarmnet.DesireRunning || ep.State.Terminal() {
 		return false
 	}
-	if ep.Node != set.Self && set.Nodes[ep.Node].Status.State == swarmnet.NodeDown {
+	if view.Gone(set, ep) {
 		return false
 	}
 	row, ok := view.Row(ep.ID, ep.Node)
@@ -66,10 +66,13 @@ func ready(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool
 // keepsClients reports whether an endpoint of a service with affinity stays in use while its node has no session. It
 // does if memberlist considers the node alive. Otherwise each restart of a manager would move clients.
 func keepsClients(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool {
-	return view.Nodes[ep.Node] == Alive && set.Services[ep.Service].Spec.Affinity != swarmnet.AffinityNone
+	alive := view.Nodes[ep.Node] == Alive && set.Nodes[ep.Node].Status.State != swarmnet.NodeDown
+	return alive && set.Services[ep.Service].Spec.Affinity != swarmnet.AffinityNone
 }
 
 // inDoubt reports whether a node may be gone. It returns false for this node.
 func inDoubt(set swarmnet.AssignmentSet, view View, n swarmnet.NodeID) bool {
-	return n != set.Self && (view.Nodes[n] == Dead || set.Nodes[n].Status.State == swarmnet.NodeDisconnected)
+	state := set.Nodes[n].Status.State
+	absent := state == swarmnet.NodeDisconnected || state == swarmnet.NodeDown
+	return n != set.Self && (view.Nodes[n] == Dead || absent)
 }

@@ -35,6 +35,8 @@ type View struct {
 	Nodes     map[swarmnet.NodeID]Liveness
 	// Unreached has the ways from this node that lose packets. The agent adds it: gossip takes other ways.
 	Unreached map[Way]bool
+	// Answering has nodes without a session whose data path answers. The agent adds it.
+	Answering map[swarmnet.NodeID]bool
 	// claims has additional rows for endpoints in Endpoints, from other owners. One of the owners is wrong, or has
 	// not noticed yet that it lost the endpoint. Row selects the right one.
 	claims map[swarmnet.EndpointID][]EndpointRow
@@ -50,6 +52,14 @@ type Way struct {
 // Reaches reports whether packets to an endpoint are answered, as far as is known.
 func (v View) Reaches(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) bool {
 	return len(v.Unreached) == 0 || !v.Unreached[Way{ep.Node, set.Networks[ep.Network].Encrypted}]
+}
+
+// Gone reports whether an endpoint is out of use because its node is down. A task outlasts its daemon, so one that the
+// managers still want to run stays while its node's data path answers.
+func (v View) Gone(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) bool {
+	down := ep.Node != set.Self && set.Nodes[ep.Node].Status.State == swarmnet.NodeDown
+	stays := v.Answering[ep.Node] && ep.Desired == swarmnet.DesireRunning
+	return down && !stays
 }
 
 // WithCutOff returns the view in which those of the given nodes that are Dead are CutOff.

@@ -42,8 +42,10 @@ func (t *tracer) toNode(ep swarmnet.PeerEndpoint) bool {
 	}
 	found := fmt.Sprintf("%s, VTEP %s", n.Name(), n.Description.VTEP)
 	switch {
-	case n.Status.State == swarmnet.NodeDown:
+	case t.in.View.Gone(t.set, ep):
 		return t.fail("node", found, "the managers have given it up: "+n.Status.Message)
+	case n.Status.State == swarmnet.NodeDown:
+		return t.note("node", found, "it is down for the managers, but its data path answers")
 	case t.in.View.Nodes[ep.Node] == gossip.Dead:
 		t.unreachableWhy = "node " + n.Name() + " answers no gossip"
 	case n.Status.State == swarmnet.NodeDisconnected:

@@ -210,7 +210,7 @@ func (t *tracer) unusable(ep swarmnet.PeerEndpoint) string {
 		return "it is " + ep.State.String()
 	case ep.Desired != swarmnet.DesireRunning:
 		return "it is " + ep.Desired.String()
-	case ep.Node != t.set.Self && t.set.Nodes[ep.Node].Status.State == swarmnet.NodeDown:
+	case t.in.View.Gone(t.set, ep):
 		return "its node " + t.node(ep.Node) + " is down"
 	case has && row.State == gossip.EndpointDraining:
 		return "it drains"

@@ -38,7 +38,7 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 	for _, id := range slices.Sorted(maps.Keys(set.Endpoints)) {
 		ep := set.Endpoints[id]
 		z := r.zones[ep.Network]
-		if z == nil || !present(set, ep) {
+		if z == nil || !present(set, view, ep) {
 			continue
 		}
 		z.addEndpoint(set.Services[ep.Service], ep, addresses(ep))
@@ -132,14 +132,14 @@ func serviceAlias(s swarmnet.Service, n swarmnet.NetworkID, alias string) bool {
 	})
 }
 
-// present reports whether the own names of an endpoint exist. This is the case if its task runs on a node that is not
-// down. The task may be starting or draining, and its node may be disconnected, because these names only tell where
+// present reports whether the own names of an endpoint exist. This is the case if its task runs and is not
+// Gone. The task may be starting or draining, and its node may be disconnected, because these names only tell where
 // the task is.
-func present(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) bool {
+func present(set swarmnet.AssignmentSet, view gossip.View, ep swarmnet.PeerEndpoint) bool {
 	if ep.Node == "" || ep.State.Terminal() || ep.Desired == swarmnet.DesireRemove {
 		return false
 	}
-	return ep.Node == set.Self || set.Nodes[ep.Node].Status.State != swarmnet.NodeDown
+	return !view.Gone(set, ep)
 }
 
 func addresses(ep swarmnet.PeerEndpoint) []netip.Addr {

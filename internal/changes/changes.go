@@ -138,6 +138,7 @@ func changedHealth(was, is *Step, delta wire.Delta) (nodes map[swarmnet.NodeID]b
 		}
 	}
 	eachChanged(was.View.Nodes, is.View.Nodes, func(id swarmnet.NodeID) { nodes[id] = true })
+	eachChanged(was.View.Answering, is.View.Answering, func(id swarmnet.NodeID) { nodes[id] = true })
 	eachChanged(was.View.Unreached, is.View.Unreached, func(w gossip.Way) { nodes[w.Node] = true })
 	return nodes, len(delta.RemovedNodes) == 0
 }

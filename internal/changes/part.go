@@ -146,7 +146,8 @@ func ready(in *Step, ep swarmnet.PeerEndpoint) bool {
 // beyondDoubt reports whether an endpoint is used whatever other endpoints its service has.
 func beyondDoubt(in *Step, ep swarmnet.PeerEndpoint) bool {
 	n := in.Set.Nodes[ep.Node]
-	return n.Index != 0 && n.Status.State != swarmnet.NodeDisconnected && in.View.Nodes[ep.Node] != gossip.Dead &&
+	absent := n.Status.State == swarmnet.NodeDisconnected || n.Status.State == swarmnet.NodeDown
+	return n.Index != 0 && !absent && in.View.Nodes[ep.Node] != gossip.Dead &&
 		in.View.Reaches(in.Set, ep) && ready(in, ep)
 }
 

@@ -103,7 +103,9 @@ func usually[T any](w *world, list ...T) T { return list[w.IntN(2)*w.IntN(len(li
 func (w *world) change() {
 	id := nodeID(w.IntN(someNodes))
 	node := w.set.Nodes[id]
-	switch kind := w.IntN(25); kind {
+	switch kind := w.IntN(26); kind {
+	case 25:
+		w.view.Answering = map[swarmnet.NodeID]bool{id: true}
 	case 24:
 		node.Spec.Labels = usually(w, map[string]string{"zone": "a"}, map[string]string{"zone": "b"}, nil)
 	case 0:

@@ -137,6 +137,9 @@ func peerEndpoint(s *state.State, e swarmnet.Endpoint) swarmnet.PeerEndpoint {
 	if t, ok := s.Task(e.Task); ok {
 		out.TaskName, out.Slot, out.Desired, out.State = t.Name(), t.Slot, t.Desired, t.Status.State
 		out.Hostname = s.Hostname(t)
+		if t.Spec.OnNodeLoss() == swarmnet.NodeLossFence && s.Lost(t) { // it stops by itself, unseen
+			out.Desired = max(out.Desired, swarmnet.DesireDraining)
+		}
 	}
 	return out
 }

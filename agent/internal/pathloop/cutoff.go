@@ -29,12 +29,16 @@ const (
 	cutOffFor = 5 * time.Second
 )
 
-// cutOffNodes has the nodes that work although no gossip reaches them.
+// cutOffNodes has the nodes that work although gossip or the managers do not reach them.
 type cutOffNodes struct {
-	wake chan struct{} // there are disputed nodes
+	wake chan struct{} // there are nodes to probe
 
 	mu    sync.Mutex
 	since map[swarmnet.NodeID]time.Time
+}
+
+func newCutOffNodes() cutOffNodes {
+	return cutOffNodes{wake: make(chan struct{}, 1), since: map[swarmnet.NodeID]time.Time{}}
 }
 
 // note stores the result of a probe, and reports whether it differs from the last one.
@@ -76,6 +80,10 @@ func disputed(set swarmnet.AssignmentSet, view gossip.View) (out []swarmnet.Node
 func (l *Loop) View(set swarmnet.AssignmentSet) gossip.View {
 	view := l.cfg.Gossip.View()
 	view.Unreached = l.unreached(set)
+	if len(absent(set)) > 0 {
+		wake.Up(l.answering.wake)
+		view.Answering = l.answeringNodes()
+	}
 	if len(disputed(set, view)) == 0 {
 		return view
 	}
@@ -83,38 +91,32 @@ func (l *Loop) View(set swarmnet.AssignmentSet) gossip.View {
 	return view.WithCutOff(l.cutOff.list(0))
 }
 
-// probeDisputed probes disputed nodes until ctx ends.
-func (l *Loop) probeDisputed(ctx context.Context) error {
+// repeat runs rounds of probes after each wake, until a round has no nodes. It returns when ctx ends.
+func (c *cutOffNodes) repeat(ctx context.Context, round func(context.Context) int) error {
 	var again <-chan time.Time
-	for woken := l.cutOff.wake; ; {
+	for woken := c.wake; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-woken:
 		case <-again:
 		}
-		woken, again = l.cutOff.wake, nil
-		if n := l.probeDisputedOnce(ctx); n > 0 {
+		woken, again = c.wake, nil
+		if n := round(ctx); n > 0 {
 			woken, again = nil, time.After(max(disputePause, time.Duration(n)*disputePausePerNode))
 		}
 	}
 }
 
-// probeDisputedOnce probes each disputed node and returns their number.
-func (l *Loop) probeDisputedOnce(ctx context.Context) int {
-	set := l.cfg.Assigned()
-	nodes := disputed(set, l.cfg.Gossip.View())
+// probe notes which of the nodes answer, and forgets all others. It returns the number of nodes.
+func (c *cutOffNodes) probe(nodes []swarmnet.NodeID, answers func(swarmnet.NodeID) bool,
+	changed func(id swarmnet.NodeID, answers bool)) int {
 	note := func(id swarmnet.NodeID, answers bool) {
-		if !l.cutOff.note(id, answers) {
-			return
+		if c.note(id, answers) {
+			changed(id, answers)
 		}
-		if answers {
-			l.cfg.Logger.Warn("a node answers on its data path but not to gossip: its tasks stay in use",
-				"peer", set.Nodes[id].Name())
-		}
-		l.cfg.Changed()
 	}
-	for _, id := range l.cutOff.list(0) {
+	for _, id := range c.list(0) {
 		if !slices.Contains(nodes, id) {
 			note(id, false)
 		}
@@ -123,13 +125,28 @@ func (l *Loop) probeDisputedOnce(ctx context.Context) int {
 	g.SetLimit(parallelDisputes)
 	for _, id := range nodes {
 		g.Go(func() error {
-			dead := l.cfg.Gossip.View().Nodes[id] == gossip.Dead // a round of many nodes outlasts a short cut
-			note(id, dead && l.cfg.Prober.Echo(ctx, set, set.Nodes[id]) == nil)
+			note(id, answers(id))
 			return nil
 		})
 	}
 	_ = g.Wait() // no probe returns an error
 	return len(nodes)
+}
+
+// probeDisputedOnce probes each disputed node and returns their number.
+func (l *Loop) probeDisputedOnce(ctx context.Context) int {
+	set := l.cfg.Assigned()
+	answers := func(id swarmnet.NodeID) bool {
+		dead := l.cfg.Gossip.View().Nodes[id] == gossip.Dead // a round of many nodes outlasts a short cut
+		return dead && l.cfg.Prober.Echo(ctx, set, set.Nodes[id]) == nil
+	}
+	return l.cutOff.probe(disputed(set, l.cfg.Gossip.View()), answers, func(id swarmnet.NodeID, answers bool) {
+		if answers {
+			l.cfg.Logger.Warn("a node answers on its data path but not to gossip: its tasks stay in use",
+				"peer", set.Nodes[id].Name())
+		}
+		l.cfg.Changed()
+	})
 }
 
 // CutOff returns the sorted names of the nodes that work although no gossip has reached them for some seconds.

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -40,18 +39,21 @@ type Loop struct {
 	cutOff  cutOffNodes
 	reach   reach
 	pathMTU atomic.Int64
+
+	answering cutOffNodes // see absent
 }
 
 // New returns a loop without results.
 func New(cfg Config) *Loop {
-	return &Loop{cfg: cfg, cutOff: cutOffNodes{wake: make(chan struct{}, 1), since: map[swarmnet.NodeID]time.Time{}}}
+	return &Loop{cfg: cfg, cutOff: newCutOffNodes(), answering: newCutOffNodes()}
 }
 
 // Run checks the paths until ctx ends.
 func (l *Loop) Run(ctx context.Context) error {
 	var g errgroup.Group
 	g.Go(func() error { return l.probePaths(ctx) })
-	g.Go(func() error { return l.probeDisputed(ctx) })
+	g.Go(func() error { return l.cutOff.repeat(ctx, l.probeDisputedOnce) })
+	g.Go(func() error { return l.answering.repeat(ctx, l.probeAbsentOnce) })
 	g.Go(func() error { return l.checkReach(ctx, false) })
 	g.Go(func() error { return l.checkReach(ctx, true) })
 	return g.Wait()

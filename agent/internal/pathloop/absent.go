@@ -1,0 +1,54 @@
+package pathloop
+
+import (
+	"context"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Tasks keep running without their daemon, and the kernel keeps answering probes. So the nodes without a session are
+// probed like the disputed ones. That begins before the managers mark them down, so that their tasks stay
+// without a gap.
+
+// absent returns the other nodes that have running tasks and no session. Below DecisionLevel it returns none, because a
+// manager may not tell which tasks are fenced.
+func absent(set swarmnet.AssignmentSet) (out []swarmnet.NodeID) {
+	away := map[swarmnet.NodeID]bool{}
+	for id, n := range set.Nodes {
+		noSession := n.Status.State == swarmnet.NodeDisconnected || n.Status.State == swarmnet.NodeDown
+		if noSession && id != set.Self && n.Status.Stopping != swarmnet.StopsHost {
+			away[id] = true
+		}
+	}
+	if len(away) == 0 || set.Cluster.FeatureLevel < swarmnet.DecisionLevel {
+		return nil
+	}
+	for _, ep := range set.Endpoints {
+		if away[ep.Node] && ep.Desired == swarmnet.DesireRunning && !ep.State.Terminal() {
+			out = append(out, ep.Node)
+			delete(away, ep.Node)
+		}
+	}
+	return out
+}
+
+// answeringNodes returns the absent nodes that have answered their last probe.
+func (l *Loop) answeringNodes() map[swarmnet.NodeID]bool {
+	out := map[swarmnet.NodeID]bool{}
+	for _, id := range l.answering.list(0) {
+		out[id] = true
+	}
+	return out
+}
+
+// probeAbsentOnce probes each absent node and returns their number.
+func (l *Loop) probeAbsentOnce(ctx context.Context) int {
+	set := l.cfg.Assigned()
+	answers := func(id swarmnet.NodeID) bool { return l.cfg.Prober.Echo(ctx, set, set.Nodes[id]) == nil }
+	return l.answering.probe(absent(set), answers, func(id swarmnet.NodeID, answers bool) {
+		if answers {
+			l.cfg.Logger.Info("a node without a session answers on its data path", "peer", set.Nodes[id].Name())
+		}
+		l.cfg.Changed()
+	})
+}
