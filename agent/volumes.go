@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/binds"
+	"github.com/swarmnet/swarmnet/internal/hang"
 	"github.com/swarmnet/swarmnet/internal/hostpath"
 	"github.com/swarmnet/swarmnet/internal/inventory"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -28,6 +29,7 @@ type Volumes struct {
 	former    []swarmnet.NodeID
 	asked     uint32      // used only by plan: the feature level at which the managers were asked for their needs
 	guards    atomic.Bool // the managers can end the wait for a lost volume
+	measuring hang.Calls[*uint64]
 }
 
 // Volumes returns the agent's part for volumes. Its methods need Workloads.Containers in the Config.
@@ -150,8 +152,14 @@ func (v *Volumes) sizes(ctx context.Context, names []string) map[string]uint64 {
 	defer cancel()
 	out := map[string]uint64{}
 	for _, name := range names {
-		if size, err := inventory.Size(ctx, v.a.cfg.Workloads.Containers, name); err == nil {
-			out[name] = size
+		size, _ := v.measuring.Do(name, sizesTimeout, func() *uint64 {
+			if size, err := inventory.Size(ctx, v.a.cfg.Workloads.Containers, name); err == nil {
+				return &size
+			}
+			return nil
+		})
+		if size != nil {
+			out[name] = *size
 		}
 	}
 	return out
