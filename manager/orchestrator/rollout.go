@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -206,25 +205,4 @@ func (s *service) finish(r *rollout) {
 		}
 	}
 	s.d.Do(state.SetUpdateStatus{ID: s.ID, Version: s.SpecVersion, Status: status})
-}
-
-// trim removes old ended tasks. It keeps the newest few of each slot for users. Below swarmnet.CountingLevel, it also
-// keeps one for each restart attempt.
-func (s *service) trim(slots []*slot) {
-	attempts := s.Spec.Task.Restart.MaxAttempts
-	limit := limits.History(s.clusterSpec, attempts)
-	if attempts > 0 && s.d.View().Level() < swarmnet.CountingLevel {
-		limit = max(limit, attempts+1)
-	}
-	for _, sl := range slots {
-		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *swarmnet.Task) bool {
-			return !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning
-		})
-		surplus := len(ended) - int(limit)
-		for i, t := range ended {
-			if i < surplus || t.Desired == swarmnet.DesireRemove {
-				s.d.Do(state.RemoveTask{ID: t.ID})
-			}
-		}
-	}
 }

@@ -1,0 +1,63 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// recoveredAfter is the lifetime of a task that ends a series of failures.
+const recoveredAfter = 10 * time.Minute
+
+// trim removes old ended tasks. It keeps a few of each slot for users. Below swarmnet.CountingLevel, it also keeps one
+// for each restart attempt.
+func (s *service) trim(slots []*slot) {
+	attempts := s.Spec.Task.Restart.MaxAttempts
+	limit := limits.History(s.clusterSpec, attempts)
+	if attempts > 0 && s.d.View().Level() < swarmnet.CountingLevel {
+		limit = max(limit, attempts+1)
+	}
+	for _, sl := range slots {
+		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *swarmnet.Task) bool {
+			return !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning
+		})
+		first, from := keptHistory(ended, int(limit))
+		for i, t := range ended {
+			if i < from && t != first || t.Desired == swarmnet.DesireRemove {
+				s.d.Do(state.RemoveTask{ID: t.ID})
+			}
+		}
+	}
+}
+
+// keptHistory chooses at most limit of a slot's ended tasks: those from an index on, and an earlier one or nil. The
+// earlier one began a series of failures that reaches into the newest tasks. It often has the cause of the others.
+func keptHistory(ended []*swarmnet.Task, limit int) (first *swarmnet.Task, from int) {
+	from = len(ended) - limit
+	if from <= 0 || limit < 2 {
+		return nil, from
+	}
+	for i, t := range ended {
+		if endsSeries(t) {
+			first = nil
+		}
+		switch st := t.Status.State; {
+		case st != swarmnet.TaskFailed && st != swarmnet.TaskRejected:
+		case i < from && first == nil:
+			first = t
+		case i >= from && first != nil:
+			return first, from + 1
+		}
+	}
+	return nil, from
+}
+
+// endsSeries reports whether an ended task shows that its slot had recovered from earlier failures.
+func endsSeries(t *swarmnet.Task) bool {
+	end := t.Meta.UpdatedAt
+	lived := min(end.Sub(t.Meta.CreatedAt), end.Sub(t.NotBefore))
+	return lived >= recoveredAfter || t.Status.State == swarmnet.TaskComplete
+}

@@ -1,0 +1,55 @@
+package orchestrator
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// A letter is a task that has failed, was rejected, was stopped or is complete. A capital one has lived for an hour.
+func TestHistoryKeepsTheFirstFailureOfASeries(t *testing.T) {
+	states := map[rune]swarmnet.TaskState{
+		'f': swarmnet.TaskFailed, 'F': swarmnet.TaskFailed, 'r': swarmnet.TaskRejected,
+		's': swarmnet.TaskShutdown, 'S': swarmnet.TaskShutdown, 'c': swarmnet.TaskComplete,
+	}
+	for _, c := range []struct {
+		ends  string
+		limit int
+		want  string
+	}{
+		{"SFfrfff", 3, ".F...ff"},
+		{"ffsffff", 3, "f....ff"},
+		{"fffFfff", 3, "...F.ff"},
+		{"ffcffff", 3, "...f.ff"},
+		{"FFFFFFF", 3, "....FFF"},
+		{"fffffSS", 3, "f....SS"},
+		{"ffffsss", 3, "....sss"},
+		{"ffff", 2, "f..f"},
+		{"ffff", 1, "...f"},
+		{"ffff", 0, "...."},
+	} {
+		var kept []*swarmnet.Task
+		for i, letter := range c.ends {
+			task := &swarmnet.Task{Meta: swarmnet.Meta{Created: uint64(i)}}
+			task.Status.State = states[letter]
+			if letter < 'a' {
+				task.Meta.UpdatedAt = task.Meta.CreatedAt.Add(time.Hour)
+			}
+			kept = append(kept, task)
+			first, from := keptHistory(kept, c.limit)
+			kept = kept[max(from, 0):]
+			if first != nil {
+				kept = slices.Insert(kept, 0, first)
+			}
+		}
+		got := slices.Repeat([]byte("."), len(c.ends))
+		for _, task := range kept {
+			got[task.Meta.Created] = c.ends[task.Meta.Created]
+		}
+		if string(got) != c.want {
+			t.Errorf("%d of %s: got %s, want %s", c.limit, c.ends, got, c.want)
+		}
+	}
+}
