@@ -3108,7 +3108,8 @@ type EventsRequest struct {
 	// revision of the list. To continue after an event, use the event's revision and its value of remaining.
 	// A revision that the cluster has not reached is refused with OUT_OF_RANGE.
 	Since uint64 `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`
-	// Send the events from this time on, as far as they are still kept.
+	// Send the events from this time on, as far as they are still kept. The oldest ones have gaps: they lack routine
+	// events, and the middle of long series.
 	SinceTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`
 	// Send the events before this time, and end the stream then. Absent: the stream does not end.
 	Until *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
@@ -3119,7 +3120,9 @@ type EventsRequest struct {
 	// Service.status may change without an event. Local.Events ignores this field.
 	Objects bool `protobuf:"varint,5,opt,name=objects,proto3" json:"objects,omitempty"`
 	// For Local.Events: also send the events of this node's tasks and volumes, and Event.sandbox.
-	Containers    bool `protobuf:"varint,20,opt,name=containers,proto3" json:"containers,omitempty"`
+	Containers bool `protobuf:"varint,20,opt,name=containers,proto3" json:"containers,omitempty"`
+	// Omit the routine events that happened before this call. Local.Events ignores this field.
+	BriefPast     bool `protobuf:"varint,70,opt,name=brief_past,json=briefPast,proto3" json:"brief_past,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3196,6 +3199,13 @@ func (x *EventsRequest) GetContainers() bool {
 	return false
 }
 
+func (x *EventsRequest) GetBriefPast() bool {
+	if x != nil {
+		return x.BriefPast
+	}
+	return false
+}
+
 // Event is a change of an object.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3236,10 +3246,21 @@ type Event struct {
 	Origin *Origin `protobuf:"bytes,16,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The settings that were changed, or those of a new object. Of labels and variables, at most 64 are listed.
 	Changes []*FieldChange `protobuf:"bytes,17,rep,name=changes,proto3" json:"changes,omitempty"`
-	// Exit status of a sandbox, in the event "die".
+	// Exit status of a sandbox, in the event "die", or of a task in the event of its end.
 	ExitCode int32 `protobuf:"varint,19,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
 	// The sandbox or task at the time of the event, without its variables: see EventsRequest.containers.
-	Sandbox       *Sandbox `protobuf:"bytes,30,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
+	Sandbox *Sandbox `protobuf:"bytes,30,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
+	// What has happened apart from changed settings, for users: "failed on n2: exit status 3". It may be empty.
+	Summary string `protobuf:"bytes,70,opt,name=summary,proto3" json:"summary,omitempty"`
+	// "failure", "notice", or "routine" for intermediate steps and bookkeeping. Empty in events of a single node, and in
+	// those from older managers.
+	Severity string `protobuf:"bytes,71,opt,name=severity,proto3" json:"severity,omitempty"`
+	// Name of the node on which a task has started or ended.
+	NodeName string `protobuf:"bytes,72,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Why a task has ended, if that is known: a code such as "exited" or "out-of-memory".
+	Cause string `protobuf:"bytes,73,opt,name=cause,proto3" json:"cause,omitempty"`
+	// An opaque key that similar events share, such as the failures of one service. Empty in routine events.
+	Topic         string `protobuf:"bytes,74,opt,name=topic,proto3" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3433,6 +3454,41 @@ func (x *Event) GetSandbox() *Sandbox {
 		return x.Sandbox
 	}
 	return nil
+}
+
+func (x *Event) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *Event) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *Event) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *Event) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Event) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
 }
 
 type isEvent_Object interface {
@@ -3766,7 +3822,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x15ListEndpointsResponse\x123\n" +
 	"\tendpoints\x18\x01 \x03(\v2\x15.swarmnet.v1.EndpointR\tendpoints\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xea\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x89\x02\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x04R\x05since\x129\n" +
 	"\n" +
@@ -3776,7 +3832,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\aobjects\x18\x05 \x01(\bR\aobjects\x12\x1e\n" +
 	"\n" +
 	"containers\x18\x14 \x01(\bR\n" +
-	"containers\"\xfa\x05\n" +
+	"containers\x12\x1d\n" +
+	"\n" +
+	"brief_past\x18F \x01(\bR\tbriefPast\"\xf9\x06\n" +
 	"\x05Event\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12*\n" +
 	"\x02at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x12\n" +
@@ -3798,7 +3856,12 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x06origin\x18\x10 \x01(\v2\x13.swarmnet.v1.OriginR\x06origin\x122\n" +
 	"\achanges\x18\x11 \x03(\v2\x18.swarmnet.v1.FieldChangeR\achanges\x12\x1b\n" +
 	"\texit_code\x18\x13 \x01(\x05R\bexitCode\x12.\n" +
-	"\asandbox\x18\x1e \x01(\v2\x14.swarmnet.v1.SandboxR\asandboxB\b\n" +
+	"\asandbox\x18\x1e \x01(\v2\x14.swarmnet.v1.SandboxR\asandbox\x12\x18\n" +
+	"\asummary\x18F \x01(\tR\asummary\x12\x1a\n" +
+	"\bseverity\x18G \x01(\tR\bseverity\x12\x1b\n" +
+	"\tnode_name\x18H \x01(\tR\bnodeName\x12\x14\n" +
+	"\x05cause\x18I \x01(\tR\x05cause\x12\x14\n" +
+	"\x05topic\x18J \x01(\tR\x05topicB\b\n" +
 	"\x06object\"G\n" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +

@@ -303,6 +303,333 @@ func (x *NodeDrift) GetError() string {
 	return ""
 }
 
+type ListUsageRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUsageRequest) Reset() {
+	*x = ListUsageRequest{}
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUsageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUsageRequest) ProtoMessage() {}
+
+func (x *ListUsageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUsageRequest.ProtoReflect.Descriptor instead.
+func (*ListUsageRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+}
+
+type ListUsageResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All nodes, in no particular order.
+	Nodes         []*NodeUsage `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUsageResponse) Reset() {
+	*x = ListUsageResponse{}
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUsageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUsageResponse) ProtoMessage() {}
+
+func (x *ListUsageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUsageResponse.ProtoReflect.Descriptor instead.
+func (*ListUsageResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListUsageResponse) GetNodes() []*NodeUsage {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+// NodeUsage is the resource usage of a host, including programs outside swarmnet.
+type NodeUsage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Node id.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// Reason why there are no figures, or empty.
+	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// Busy processors, in thousandths.
+	MilliCpus uint64 `protobuf:"varint,3,opt,name=milli_cpus,json=milliCpus,proto3" json:"milli_cpus,omitempty"`
+	// Number of processors.
+	Cpus uint32 `protobuf:"varint,4,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	// Memory that is not available to new programs, in bytes.
+	Memory uint64 `protobuf:"varint,5,opt,name=memory,proto3" json:"memory,omitempty"`
+	// All memory, in bytes.
+	MemoryTotal uint64 `protobuf:"varint,6,opt,name=memory_total,json=memoryTotal,proto3" json:"memory_total,omitempty"`
+	// The file systems that the daemon writes to.
+	Disks []*FileSystemUsage `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	// The services with running tasks on the node.
+	Services      []*ServiceUsage `protobuf:"bytes,8,rep,name=services,proto3" json:"services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeUsage) Reset() {
+	*x = NodeUsage{}
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeUsage) ProtoMessage() {}
+
+func (x *NodeUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
+func (*NodeUsage) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *NodeUsage) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeUsage) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *NodeUsage) GetMilliCpus() uint64 {
+	if x != nil {
+		return x.MilliCpus
+	}
+	return 0
+}
+
+func (x *NodeUsage) GetCpus() uint32 {
+	if x != nil {
+		return x.Cpus
+	}
+	return 0
+}
+
+func (x *NodeUsage) GetMemory() uint64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
+}
+
+func (x *NodeUsage) GetMemoryTotal() uint64 {
+	if x != nil {
+		return x.MemoryTotal
+	}
+	return 0
+}
+
+func (x *NodeUsage) GetDisks() []*FileSystemUsage {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *NodeUsage) GetServices() []*ServiceUsage {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+// FileSystemUsage describes the file system of a directory.
+type FileSystemUsage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Path of the directory.
+	Dir string `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	// Bytes that are used or reserved.
+	Used uint64 `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`
+	// Size in bytes.
+	Size          uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileSystemUsage) Reset() {
+	*x = FileSystemUsage{}
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileSystemUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileSystemUsage) ProtoMessage() {}
+
+func (x *FileSystemUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileSystemUsage.ProtoReflect.Descriptor instead.
+func (*FileSystemUsage) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *FileSystemUsage) GetDir() string {
+	if x != nil {
+		return x.Dir
+	}
+	return ""
+}
+
+func (x *FileSystemUsage) GetUsed() uint64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *FileSystemUsage) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+// ServiceUsage is the sum over the running tasks of a service on one node.
+type ServiceUsage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Service id.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Number of tasks that were measured.
+	Tasks uint32 `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
+	// Busy processors, in thousandths.
+	MilliCpus uint64 `protobuf:"varint,3,opt,name=milli_cpus,json=milliCpus,proto3" json:"milli_cpus,omitempty"`
+	// Memory without inactive cached files, in bytes.
+	Memory        uint64 `protobuf:"varint,4,opt,name=memory,proto3" json:"memory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceUsage) Reset() {
+	*x = ServiceUsage{}
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceUsage) ProtoMessage() {}
+
+func (x *ServiceUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_diagnosis_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceUsage.ProtoReflect.Descriptor instead.
+func (*ServiceUsage) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ServiceUsage) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ServiceUsage) GetTasks() uint32 {
+	if x != nil {
+		return x.Tasks
+	}
+	return 0
+}
+
+func (x *ServiceUsage) GetMilliCpus() uint64 {
+	if x != nil {
+		return x.MilliCpus
+	}
+	return 0
+}
+
+func (x *ServiceUsage) GetMemory() uint64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
+}
+
 var File_swarmnet_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_diagnosis_proto_rawDesc = "" +
@@ -324,7 +651,30 @@ const file_swarmnet_v1_diagnosis_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\brepaired\x18\x02 \x01(\x04R\brepaired\x12*\n" +
 	"\x06events\x18\x03 \x03(\v2\x12.swarmnet.v1.EventR\x06events\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error2\xf2\x03\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"\x12\n" +
+	"\x10ListUsageRequest\"A\n" +
+	"\x11ListUsageResponse\x12,\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x16.swarmnet.v1.NodeUsageR\x05nodes\"\x8e\x02\n" +
+	"\tNodeUsage\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"milli_cpus\x18\x03 \x01(\x04R\tmilliCpus\x12\x12\n" +
+	"\x04cpus\x18\x04 \x01(\rR\x04cpus\x12\x16\n" +
+	"\x06memory\x18\x05 \x01(\x04R\x06memory\x12!\n" +
+	"\fmemory_total\x18\x06 \x01(\x04R\vmemoryTotal\x122\n" +
+	"\x05disks\x18\a \x03(\v2\x1c.swarmnet.v1.FileSystemUsageR\x05disks\x125\n" +
+	"\bservices\x18\b \x03(\v2\x19.swarmnet.v1.ServiceUsageR\bservices\"K\n" +
+	"\x0fFileSystemUsage\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\x04R\x04used\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\"u\n" +
+	"\fServiceUsage\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
+	"\x05tasks\x18\x02 \x01(\rR\x05tasks\x12\x1d\n" +
+	"\n" +
+	"milli_cpus\x18\x03 \x01(\x04R\tmilliCpus\x12\x16\n" +
+	"\x06memory\x18\x04 \x01(\x04R\x06memory2\xc9\x04\n" +
 	"\tDiagnosis\x12O\n" +
 	"\tTraceTask\x12\x1d.swarmnet.v1.TraceTaskRequest\x1a\x18.swarmnet.v1.TraceResult\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12Q\n" +
 	"\n" +
@@ -332,7 +682,8 @@ const file_swarmnet_v1_diagnosis_proto_rawDesc = "" +
 	"\aExamine\x12\x1b.swarmnet.v1.ExamineRequest\x1a\x1b.swarmnet.v1.DoctorResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12N\n" +
 	"\tListFlows\x12\x1d.swarmnet.v1.ListFlowsRequest\x1a\x17.swarmnet.v1.FlowReport\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Q\n" +
 	"\n" +
-	"WatchFlows\x12\x1d.swarmnet.v1.ListFlowsRequest\x1a\x17.swarmnet.v1.FlowReport\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12N\n" +
+	"WatchFlows\x12\x1d.swarmnet.v1.ListFlowsRequest\x1a\x17.swarmnet.v1.FlowReport\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12U\n" +
+	"\tListUsage\x12\x1d.swarmnet.v1.ListUsageRequest\x1a\x1e.swarmnet.v1.ListUsageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12N\n" +
 	"\aCapture\x12\x1b.swarmnet.v1.CaptureRequest\x1a\x19.swarmnet.v1.CaptureChunk\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
@@ -347,41 +698,51 @@ func file_swarmnet_v1_diagnosis_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_diagnosis_proto_rawDescData
 }
 
-var file_swarmnet_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_swarmnet_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_swarmnet_v1_diagnosis_proto_goTypes = []any{
 	(*ExamineRequest)(nil),    // 0: swarmnet.v1.ExamineRequest
 	(*TraceTaskRequest)(nil),  // 1: swarmnet.v1.TraceTaskRequest
 	(*TraceResult)(nil),       // 2: swarmnet.v1.TraceResult
 	(*WatchDriftRequest)(nil), // 3: swarmnet.v1.WatchDriftRequest
 	(*NodeDrift)(nil),         // 4: swarmnet.v1.NodeDrift
-	(*TraceStep)(nil),         // 5: swarmnet.v1.TraceStep
-	(*Event)(nil),             // 6: swarmnet.v1.Event
-	(*ListFlowsRequest)(nil),  // 7: swarmnet.v1.ListFlowsRequest
-	(*CaptureRequest)(nil),    // 8: swarmnet.v1.CaptureRequest
-	(*DoctorResponse)(nil),    // 9: swarmnet.v1.DoctorResponse
-	(*FlowReport)(nil),        // 10: swarmnet.v1.FlowReport
-	(*CaptureChunk)(nil),      // 11: swarmnet.v1.CaptureChunk
+	(*ListUsageRequest)(nil),  // 5: swarmnet.v1.ListUsageRequest
+	(*ListUsageResponse)(nil), // 6: swarmnet.v1.ListUsageResponse
+	(*NodeUsage)(nil),         // 7: swarmnet.v1.NodeUsage
+	(*FileSystemUsage)(nil),   // 8: swarmnet.v1.FileSystemUsage
+	(*ServiceUsage)(nil),      // 9: swarmnet.v1.ServiceUsage
+	(*TraceStep)(nil),         // 10: swarmnet.v1.TraceStep
+	(*Event)(nil),             // 11: swarmnet.v1.Event
+	(*ListFlowsRequest)(nil),  // 12: swarmnet.v1.ListFlowsRequest
+	(*CaptureRequest)(nil),    // 13: swarmnet.v1.CaptureRequest
+	(*DoctorResponse)(nil),    // 14: swarmnet.v1.DoctorResponse
+	(*FlowReport)(nil),        // 15: swarmnet.v1.FlowReport
+	(*CaptureChunk)(nil),      // 16: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_diagnosis_proto_depIdxs = []int32{
-	5,  // 0: swarmnet.v1.TraceResult.steps:type_name -> swarmnet.v1.TraceStep
-	6,  // 1: swarmnet.v1.NodeDrift.events:type_name -> swarmnet.v1.Event
-	1,  // 2: swarmnet.v1.Diagnosis.TraceTask:input_type -> swarmnet.v1.TraceTaskRequest
-	3,  // 3: swarmnet.v1.Diagnosis.WatchDrift:input_type -> swarmnet.v1.WatchDriftRequest
-	0,  // 4: swarmnet.v1.Diagnosis.Examine:input_type -> swarmnet.v1.ExamineRequest
-	7,  // 5: swarmnet.v1.Diagnosis.ListFlows:input_type -> swarmnet.v1.ListFlowsRequest
-	7,  // 6: swarmnet.v1.Diagnosis.WatchFlows:input_type -> swarmnet.v1.ListFlowsRequest
-	8,  // 7: swarmnet.v1.Diagnosis.Capture:input_type -> swarmnet.v1.CaptureRequest
-	2,  // 8: swarmnet.v1.Diagnosis.TraceTask:output_type -> swarmnet.v1.TraceResult
-	4,  // 9: swarmnet.v1.Diagnosis.WatchDrift:output_type -> swarmnet.v1.NodeDrift
-	9,  // 10: swarmnet.v1.Diagnosis.Examine:output_type -> swarmnet.v1.DoctorResponse
-	10, // 11: swarmnet.v1.Diagnosis.ListFlows:output_type -> swarmnet.v1.FlowReport
-	10, // 12: swarmnet.v1.Diagnosis.WatchFlows:output_type -> swarmnet.v1.FlowReport
-	11, // 13: swarmnet.v1.Diagnosis.Capture:output_type -> swarmnet.v1.CaptureChunk
-	8,  // [8:14] is the sub-list for method output_type
-	2,  // [2:8] is the sub-list for method input_type
-	2,  // [2:2] is the sub-list for extension type_name
-	2,  // [2:2] is the sub-list for extension extendee
-	0,  // [0:2] is the sub-list for field type_name
+	10, // 0: swarmnet.v1.TraceResult.steps:type_name -> swarmnet.v1.TraceStep
+	11, // 1: swarmnet.v1.NodeDrift.events:type_name -> swarmnet.v1.Event
+	7,  // 2: swarmnet.v1.ListUsageResponse.nodes:type_name -> swarmnet.v1.NodeUsage
+	8,  // 3: swarmnet.v1.NodeUsage.disks:type_name -> swarmnet.v1.FileSystemUsage
+	9,  // 4: swarmnet.v1.NodeUsage.services:type_name -> swarmnet.v1.ServiceUsage
+	1,  // 5: swarmnet.v1.Diagnosis.TraceTask:input_type -> swarmnet.v1.TraceTaskRequest
+	3,  // 6: swarmnet.v1.Diagnosis.WatchDrift:input_type -> swarmnet.v1.WatchDriftRequest
+	0,  // 7: swarmnet.v1.Diagnosis.Examine:input_type -> swarmnet.v1.ExamineRequest
+	12, // 8: swarmnet.v1.Diagnosis.ListFlows:input_type -> swarmnet.v1.ListFlowsRequest
+	12, // 9: swarmnet.v1.Diagnosis.WatchFlows:input_type -> swarmnet.v1.ListFlowsRequest
+	5,  // 10: swarmnet.v1.Diagnosis.ListUsage:input_type -> swarmnet.v1.ListUsageRequest
+	13, // 11: swarmnet.v1.Diagnosis.Capture:input_type -> swarmnet.v1.CaptureRequest
+	2,  // 12: swarmnet.v1.Diagnosis.TraceTask:output_type -> swarmnet.v1.TraceResult
+	4,  // 13: swarmnet.v1.Diagnosis.WatchDrift:output_type -> swarmnet.v1.NodeDrift
+	14, // 14: swarmnet.v1.Diagnosis.Examine:output_type -> swarmnet.v1.DoctorResponse
+	15, // 15: swarmnet.v1.Diagnosis.ListFlows:output_type -> swarmnet.v1.FlowReport
+	15, // 16: swarmnet.v1.Diagnosis.WatchFlows:output_type -> swarmnet.v1.FlowReport
+	6,  // 17: swarmnet.v1.Diagnosis.ListUsage:output_type -> swarmnet.v1.ListUsageResponse
+	16, // 18: swarmnet.v1.Diagnosis.Capture:output_type -> swarmnet.v1.CaptureChunk
+	12, // [12:19] is the sub-list for method output_type
+	5,  // [5:12] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_diagnosis_proto_init() }
@@ -400,7 +761,7 @@ func file_swarmnet_v1_diagnosis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_diagnosis_proto_rawDesc), len(file_swarmnet_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	Diagnosis_Examine_FullMethodName    = "/swarmnet.v1.Diagnosis/Examine"
 	Diagnosis_ListFlows_FullMethodName  = "/swarmnet.v1.Diagnosis/ListFlows"
 	Diagnosis_WatchFlows_FullMethodName = "/swarmnet.v1.Diagnosis/WatchFlows"
+	Diagnosis_ListUsage_FullMethodName  = "/swarmnet.v1.Diagnosis/ListUsage"
 	Diagnosis_Capture_FullMethodName    = "/swarmnet.v1.Diagnosis/Capture"
 )
 
@@ -45,6 +46,8 @@ type DiagnosisClient interface {
 	ListFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (*FlowReport, error)
 	// WatchFlows streams new connections.
 	WatchFlows(ctx context.Context, in *ListFlowsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FlowReport], error)
+	// ListUsage measures the CPU, memory and disk usage of all nodes, and of the services on them. It takes a second.
+	ListUsage(ctx context.Context, in *ListUsageRequest, opts ...grpc.CallOption) (*ListUsageResponse, error)
 	// Capture streams the packets of a service, a task or a sandbox. The call is in the audit log.
 	Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CaptureChunk], error)
 }
@@ -125,6 +128,16 @@ func (c *diagnosisClient) WatchFlows(ctx context.Context, in *ListFlowsRequest, 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Diagnosis_WatchFlowsClient = grpc.ServerStreamingClient[FlowReport]
 
+func (c *diagnosisClient) ListUsage(ctx context.Context, in *ListUsageRequest, opts ...grpc.CallOption) (*ListUsageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListUsageResponse)
+	err := c.cc.Invoke(ctx, Diagnosis_ListUsage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *diagnosisClient) Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CaptureChunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Diagnosis_ServiceDesc.Streams[2], Diagnosis_Capture_FullMethodName, cOpts...)
@@ -162,6 +175,8 @@ type DiagnosisServer interface {
 	ListFlows(context.Context, *ListFlowsRequest) (*FlowReport, error)
 	// WatchFlows streams new connections.
 	WatchFlows(*ListFlowsRequest, grpc.ServerStreamingServer[FlowReport]) error
+	// ListUsage measures the CPU, memory and disk usage of all nodes, and of the services on them. It takes a second.
+	ListUsage(context.Context, *ListUsageRequest) (*ListUsageResponse, error)
 	// Capture streams the packets of a service, a task or a sandbox. The call is in the audit log.
 	Capture(*CaptureRequest, grpc.ServerStreamingServer[CaptureChunk]) error
 	mustEmbedUnimplementedDiagnosisServer()
@@ -188,6 +203,9 @@ func (UnimplementedDiagnosisServer) ListFlows(context.Context, *ListFlowsRequest
 }
 func (UnimplementedDiagnosisServer) WatchFlows(*ListFlowsRequest, grpc.ServerStreamingServer[FlowReport]) error {
 	return status.Error(codes.Unimplemented, "method WatchFlows not implemented")
+}
+func (UnimplementedDiagnosisServer) ListUsage(context.Context, *ListUsageRequest) (*ListUsageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListUsage not implemented")
 }
 func (UnimplementedDiagnosisServer) Capture(*CaptureRequest, grpc.ServerStreamingServer[CaptureChunk]) error {
 	return status.Error(codes.Unimplemented, "method Capture not implemented")
@@ -289,6 +307,24 @@ func _Diagnosis_WatchFlows_Handler(srv interface{}, stream grpc.ServerStream) er
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Diagnosis_WatchFlowsServer = grpc.ServerStreamingServer[FlowReport]
 
+func _Diagnosis_ListUsage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListUsageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServer).ListUsage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Diagnosis_ListUsage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServer).ListUsage(ctx, req.(*ListUsageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Diagnosis_Capture_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(CaptureRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -318,6 +354,10 @@ var Diagnosis_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListFlows",
 			Handler:    _Diagnosis_ListFlows_Handler,
+		},
+		{
+			MethodName: "ListUsage",
+			Handler:    _Diagnosis_ListUsage_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -1512,6 +1512,7 @@ type Question struct {
 	//	*Question_Images
 	//	*Question_KeepImage
 	//	*Question_Paths
+	//	*Question_Usage
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1696,6 +1697,15 @@ func (x *Question) GetPaths() *FindPathsRequest {
 	return nil
 }
 
+func (x *Question) GetUsage() *ListUsageRequest {
+	if x != nil {
+		if x, ok := x.What.(*Question_Usage); ok {
+			return x.Usage
+		}
+	}
+	return nil
+}
+
 type isQuestion_What interface {
 	isQuestion_What()
 }
@@ -1775,6 +1785,11 @@ type Question_Paths struct {
 	Paths *FindPathsRequest `protobuf:"bytes,16,opt,name=paths,proto3,oneof"`
 }
 
+type Question_Usage struct {
+	// Requests a measurement of the resource usage.
+	Usage *ListUsageRequest `protobuf:"bytes,70,opt,name=usage,proto3,oneof"`
+}
+
 func (*Question_Diff) isQuestion_What() {}
 
 func (*Question_Logs) isQuestion_What() {}
@@ -1804,6 +1819,8 @@ func (*Question_Images) isQuestion_What() {}
 func (*Question_KeepImage) isQuestion_What() {}
 
 func (*Question_Paths) isQuestion_What() {}
+
+func (*Question_Usage) isQuestion_What() {}
 
 type DriftQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2089,6 +2106,7 @@ type Answer struct {
 	//	*Answer_VolumeSizes
 	//	*Answer_Images
 	//	*Answer_Paths
+	//	*Answer_Usage
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2264,6 +2282,15 @@ func (x *Answer) GetPaths() *NodePaths {
 	return nil
 }
 
+func (x *Answer) GetUsage() *NodeUsage {
+	if x != nil {
+		if x, ok := x.What.(*Answer_Usage); ok {
+			return x.Usage
+		}
+	}
+	return nil
+}
+
 type isAnswer_What interface {
 	isAnswer_What()
 }
@@ -2326,6 +2353,10 @@ type Answer_Paths struct {
 	Paths *NodePaths `protobuf:"bytes,16,opt,name=paths,proto3,oneof"`
 }
 
+type Answer_Usage struct {
+	Usage *NodeUsage `protobuf:"bytes,70,opt,name=usage,proto3,oneof"`
+}
+
 func (*Answer_Diff) isAnswer_What() {}
 
 func (*Answer_Error) isAnswer_What() {}
@@ -2353,6 +2384,8 @@ func (*Answer_VolumeSizes) isAnswer_What() {}
 func (*Answer_Images) isAnswer_What() {}
 
 func (*Answer_Paths) isAnswer_What() {}
+
+func (*Answer_Usage) isAnswer_What() {}
 
 type ProbeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3192,7 +3225,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestion\x126\n" +
 	"\avolumes\x18\x06 \x01(\v2\x1a.swarmnet.v1.VolumeRecordsH\x00R\avolumesB\t\n" +
-	"\amessage\"\xb3\x06\n" +
+	"\amessage\"\xea\x06\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
@@ -3212,7 +3245,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x06images\x18\x11 \x01(\v2\x1b.swarmnet.v1.ImagesQuestionH\x00R\x06images\x12?\n" +
 	"\n" +
 	"keep_image\x18\x12 \x01(\v2\x1e.swarmnet.v1.KeepImageQuestionH\x00R\tkeepImage\x125\n" +
-	"\x05paths\x18\x10 \x01(\v2\x1d.swarmnet.v1.FindPathsRequestH\x00R\x05pathsB\x06\n" +
+	"\x05paths\x18\x10 \x01(\v2\x1d.swarmnet.v1.FindPathsRequestH\x00R\x05paths\x125\n" +
+	"\x05usage\x18F \x01(\v2\x1d.swarmnet.v1.ListUsageRequestH\x00R\x05usageB\x06\n" +
 	"\x04what\"W\n" +
 	"\rDriftQuestion\x12\x12\n" +
 	"\x04wait\x18\x01 \x01(\bR\x04wait\x122\n" +
@@ -3232,7 +3266,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xc5\x05\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xf5\x05\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
@@ -3250,7 +3284,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\acheckup\x18\r \x01(\v2\x14.swarmnet.v1.CheckupH\x00R\acheckup\x12=\n" +
 	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeSizesH\x00R\vvolumeSizes\x122\n" +
 	"\x06images\x18\x11 \x01(\v2\x18.swarmnet.v1.ImageCopiesH\x00R\x06images\x12.\n" +
-	"\x05paths\x18\x10 \x01(\v2\x16.swarmnet.v1.NodePathsH\x00R\x05pathsB\x06\n" +
+	"\x05paths\x18\x10 \x01(\v2\x16.swarmnet.v1.NodePathsH\x00R\x05paths\x12.\n" +
+	"\x05usage\x18F \x01(\v2\x16.swarmnet.v1.NodeUsageH\x00R\x05usageB\x06\n" +
 	"\x04what\"\xcd\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
@@ -3398,23 +3433,25 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*ImagesQuestion)(nil),        // 61: swarmnet.v1.ImagesQuestion
 	(*KeepImageQuestion)(nil),     // 62: swarmnet.v1.KeepImageQuestion
 	(*FindPathsRequest)(nil),      // 63: swarmnet.v1.FindPathsRequest
-	(*timestamppb.Timestamp)(nil), // 64: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 65: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 66: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 67: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 68: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 69: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 70: swarmnet.v1.CaptureAnswer
-	(*Checkup)(nil),               // 71: swarmnet.v1.Checkup
-	(*ImageCopies)(nil),           // 72: swarmnet.v1.ImageCopies
-	(*NodePaths)(nil),             // 73: swarmnet.v1.NodePaths
-	(*durationpb.Duration)(nil),   // 74: google.protobuf.Duration
-	(*ClusterView)(nil),           // 75: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 76: swarmnet.v1.Node
-	(*Service)(nil),               // 77: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 78: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 79: swarmnet.v1.Task
-	(*Secret)(nil),                // 80: swarmnet.v1.Secret
+	(*ListUsageRequest)(nil),      // 64: swarmnet.v1.ListUsageRequest
+	(*timestamppb.Timestamp)(nil), // 65: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 66: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 67: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 68: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 69: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 70: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 71: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 72: swarmnet.v1.Checkup
+	(*ImageCopies)(nil),           // 73: swarmnet.v1.ImageCopies
+	(*NodePaths)(nil),             // 74: swarmnet.v1.NodePaths
+	(*NodeUsage)(nil),             // 75: swarmnet.v1.NodeUsage
+	(*durationpb.Duration)(nil),   // 76: google.protobuf.Duration
+	(*ClusterView)(nil),           // 77: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 78: swarmnet.v1.Node
+	(*Service)(nil),               // 79: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 80: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 81: swarmnet.v1.Task
+	(*Secret)(nil),                // 82: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	39, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
@@ -3461,59 +3498,61 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	61, // 41: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
 	62, // 42: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
 	63, // 43: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
-	64, // 44: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	23, // 45: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	64, // 46: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	65, // 47: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	64, // 48: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	66, // 49: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	27, // 50: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	30, // 51: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	67, // 52: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	68, // 53: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	14, // 54: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	69, // 55: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	70, // 56: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	71, // 57: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	3,  // 58: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
-	72, // 59: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
-	73, // 60: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
-	32, // 61: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	32, // 62: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	33, // 63: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	31, // 64: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	74, // 65: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	75, // 66: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	76, // 67: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	46, // 68: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	77, // 69: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	78, // 70: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	79, // 71: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	80, // 72: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	36, // 73: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	12, // 74: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	6,  // 75: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	7,  // 76: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	10, // 77: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	4,  // 78: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	59, // 79: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	38, // 80: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	29, // 81: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	25, // 82: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	22, // 83: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	9,  // 84: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	8,  // 85: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	11, // 86: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	5,  // 87: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 88: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	38, // 89: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	30, // 90: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	28, // 91: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	83, // [83:92] is the sub-list for method output_type
-	74, // [74:83] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	64, // 44: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
+	65, // 45: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	23, // 46: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	65, // 47: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	66, // 48: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	65, // 49: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	67, // 50: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	27, // 51: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	30, // 52: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	68, // 53: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	69, // 54: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	14, // 55: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	70, // 56: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	71, // 57: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	72, // 58: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	3,  // 59: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	73, // 60: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
+	74, // 61: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
+	75, // 62: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
+	32, // 63: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	32, // 64: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	33, // 65: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	31, // 66: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	76, // 67: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	77, // 68: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	78, // 69: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	46, // 70: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	79, // 71: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	80, // 72: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	81, // 73: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	82, // 74: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	36, // 75: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	12, // 76: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	6,  // 77: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	7,  // 78: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	10, // 79: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	4,  // 80: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	59, // 81: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	38, // 82: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	29, // 83: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	25, // 84: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	22, // 85: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	9,  // 86: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	8,  // 87: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	11, // 88: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	5,  // 89: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 90: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	38, // 91: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	30, // 92: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	28, // 93: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	85, // [85:94] is the sub-list for method output_type
+	76, // [76:85] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -3567,6 +3606,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Images)(nil),
 		(*Question_KeepImage)(nil),
 		(*Question_Paths)(nil),
+		(*Question_Usage)(nil),
 	}
 	file_swarmnet_v1_dispatcher_proto_msgTypes[28].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
@@ -3583,6 +3623,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Answer_VolumeSizes)(nil),
 		(*Answer_Images)(nil),
 		(*Answer_Paths)(nil),
+		(*Answer_Usage)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
