@@ -26,7 +26,7 @@ func (a *app) adminCertCmd() *cobra.Command {
 		out, name, role string
 		expiry          time.Duration
 	)
-	cmd := group(&cobra.Command{Use: "admin-cert", Short: "Create, list and revoke admin certificates"})
+	cmd := group(&cobra.Command{Use: "admin-cert", Short: "Create, list, renew and revoke admin certificates"})
 	unknown := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -48,7 +48,7 @@ func (a *app) adminCertCmd() *cobra.Command {
 	fl.StringVar(&role, "role", swarmnet.AdminFull.String(), "read-only, operator or admin")
 	fl.DurationVar(&expiry, "expiry", swarmnet.DefaultAdminCertExpiry, "lifetime of the certificate")
 	a.mustCompleteFlag(cmd, "role", cobra.FixedCompletions(adminRoles, cobra.ShellCompDirectiveNoFileComp))
-	cmd.AddCommand(a.adminCertLsCmd(), a.adminCertRevokeCmd())
+	cmd.AddCommand(a.adminCertLsCmd(), a.adminCertRenewCmd(), a.adminCertRevokeCmd())
 	return cmd
 }
 
@@ -159,18 +159,23 @@ cluster's root certificate was replaced since.`,
 	})
 }
 
-func (a *app) adminCertRevokeCmd() *cobra.Command {
-	var unlisted bool
+// completeHolders completes the names with a certificate that is not revoked.
+func (a *app) completeHolders() cobra.CompletionFunc {
 	holders := func(ctx context.Context, _ bool) ([]adminCertRow, error) {
 		rows, _, err := a.listAdminCerts(ctx)
-		rows = slices.DeleteFunc(rows, func(r adminCertRow) bool { return r.Status != "valid" })
+		rows = slices.DeleteFunc(rows, func(r adminCertRow) bool { return r.Status == "revoked" })
 		return slices.CompactFunc(rows, func(x, y adminCertRow) bool { return x.Name == y.Name }), err
 	}
+	return completeListed(holders, func(r adminCertRow) string { return r.Name })
+}
+
+func (a *app) adminCertRevokeCmd() *cobra.Command {
+	var unlisted bool
 	cmd := &cobra.Command{Use: "revoke NAME|ID…", Short: "Revoke admin certificates",
 		Long: `Revoke all certificates of a name, or one certificate by its id. Running commands and open dashboards
 that use them are disconnected. This cannot be undone, but the name can get a new certificate.`,
 		Example:           "  swarmnet cluster admin-cert revoke alice\n  swarmnet cluster admin-cert revoke --unlisted",
-		ValidArgsFunction: completeListed(holders, func(r adminCertRow) string { return r.Name }),
+		ValidArgsFunction: a.completeHolders(),
 		Args: func(cmd *cobra.Command, args []string) error {
 			if unlisted {
 				return nil

@@ -26,8 +26,9 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 		return nil, err
 	}
 	slow := &notices{w: a.stderr, after: after, printed: map[string]bool{}}
+	expiry := &expiryWarning{a: a}
 	c, err := client.Dial(ctx, client.Config{Host: a.host, CertPath: a.certPath, Options: []grpc.DialOption{
-		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithDisableRetry(),
+		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithDisableRetry(), grpc.WithStatsHandler(expiry),
 		grpc.WithChainUnaryInterceptor(slow.intercept), grpc.WithChainStreamInterceptor(slow.interceptStream),
 		grpc.WithChainUnaryInterceptor(a.relayCall), grpc.WithChainStreamInterceptor(a.relayStream),
 	}})
@@ -38,6 +39,7 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
+	expiry.identity = c.Identity
 	a.conn = c.Conn
 	return a.conn, nil
 }

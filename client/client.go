@@ -47,6 +47,8 @@ type Config struct {
 type Client struct {
 	pb.ControlClient
 	Conn *grpc.ClientConn // for the other services
+	// Identity has the admin certificate, with its expiry. It is nil for a socket.
+	Identity *ca.Identity
 }
 
 // Close closes the connection.
@@ -64,6 +66,7 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 		grpc.WithChainUnaryInterceptor(nameCreations),
 	}
 	var target string
+	var admin *ca.Identity
 	if path, local := strings.CutPrefix(host, "unix://"); local {
 		if err := knock(ctx, path); err != nil {
 			return nil, err
@@ -71,7 +74,8 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 		target = "unix://" + path
 		opts = append(opts, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	} else {
-		admin, err := identity(host, cmp.Or(c.CertPath, os.Getenv("SWARMNET_CERT_PATH")))
+		var err error
+		admin, err = identity(host, cmp.Or(c.CertPath, os.Getenv("SWARMNET_CERT_PATH")))
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +97,7 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to %s: %w", host, err)
 	}
-	return &Client{ControlClient: pb.NewControlClient(conn), Conn: conn}, nil
+	return &Client{ControlClient: pb.NewControlClient(conn), Conn: conn, Identity: admin}, nil
 }
 
 // creates reports whether a method creates an object that a request id identifies.

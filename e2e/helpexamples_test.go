@@ -64,6 +64,7 @@ var exampleNeeds = map[string]string{
 
 	"address update": "s address create --ip 192.0.2.100 front",
 
+	"cluster admin-cert renew":    "s cluster admin-cert --name alice --role operator -o renewed",
 	"cluster admin-cert revoke a": "s cluster admin-cert --name alice -o revoked",
 	"cluster init --adv":          "s cluster leave --force",
 	"cluster init --default":      "s cluster leave --force",

@@ -20,6 +20,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/certlife"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -177,6 +178,9 @@ func expiredError(p ca.Peer) error {
 	if p.Retired {
 		return status.Errorf(codes.Unauthenticated, "the certificate of %s is from a root that was replaced: %s",
 			p.Node, cure)
+	}
+	if !p.IsNode() && p.Record != "" {
+		cure = certlife.Renewal(string(p.Node))
 	}
 	return status.Errorf(codes.Unauthenticated, "the certificate of %s ran out at %s: %s",
 		p.Node, p.Expired.UTC().Format(time.RFC3339), cure)
