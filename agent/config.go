@@ -72,6 +72,8 @@ type Config struct {
 	RemoveVolumes func(context.Context, local.Sandbox) error
 	// Probe sends packets to another node that has asked for that. It may be nil.
 	Probe func(context.Context, *pb.ProbeRequest) (*pb.ProbeAnswer, error)
+	// Usage measures the resource usage of the node. It may be nil.
+	Usage func(context.Context) (*pb.NodeUsage, error)
 	// Checkup observes the node for a manager. It may be nil.
 	Checkup func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error)
 	// CallBack connects to a manager, and begins to serve the node's API there. It may be nil.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -169,6 +170,7 @@ type daemon struct {
 	commandLock sync.Mutex
 	updateLock  sync.Mutex   // orders the calls of UpdateSandbox
 	probing     atomic.Int32 // number of running calls of answerProbe and answerCheckup
+	measuring   singleflight.Group
 
 	mu      sync.Mutex
 	member  *member

@@ -149,6 +149,7 @@ func (m *member) agentConfig() agent.Config {
 		OnRemoved:   m.reportRemoval,
 		Probe:       m.d.answerProbe,
 		Checkup:     m.d.answerCheckup,
+		Usage:       m.d.answerUsage,
 		CallBack:    m.callBack,
 		Images:      m.d.answerImages,
 		KeepImage:   m.keepImage,

@@ -37,6 +37,11 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		c, cerr := s.cfg.Checkup(ctx, q.GetCheckup())
 		a.What, err = &pb.Answer_Checkup{Checkup: c}, cerr
 	}
+	if q.GetUsage() != nil && s.cfg.Usage != nil {
+		var u *pb.NodeUsage
+		u, err = s.cfg.Usage(ctx)
+		a.What = &pb.Answer_Usage{Usage: u}
+	}
 	if q.GetCallBack() != nil && s.cfg.CallBack != nil {
 		err = s.cfg.CallBack(ctx, q.GetCallBack())
 	}

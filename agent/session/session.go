@@ -49,6 +49,8 @@ type Config struct {
 	Capture func(context.Context, *pb.CaptureQuestion) (*pb.CaptureAnswer, error)
 	// Logs passes the output of a task to sink. If it is nil, managers cannot request that.
 	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
+	// Usage measures the resource usage of the node. It may be nil.
+	Usage func(context.Context) (*pb.NodeUsage, error)
 	// Checkup observes the node. It may be nil.
 	Checkup func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error)
 	// Probe sends packets to the ports of another node. If it is nil, that node cannot request this.

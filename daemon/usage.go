@@ -1,0 +1,95 @@
+package daemon
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/hostload"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+const (
+	// usageInterval is the time over which processor time is measured.
+	usageInterval = time.Second
+	usageTimeout  = 5 * time.Second
+)
+
+// answerUsage measures this node for a manager. Callers share a measurement, so a hung disk blocks only one thread.
+func (d *daemon) answerUsage(ctx context.Context) (*pb.NodeUsage, error) {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	a, err := d.awaitAgent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case r := <-d.measuring.DoChan("", func() (any, error) { return d.measureUsage(a) }):
+		return r.Val.(*pb.NodeUsage), r.Err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (d *daemon) measureUsage(a *agent.Agent) (*pb.NodeUsage, error) {
+	tasks := taskStats(a)
+	before, err := hostload.Read()
+	if err != nil {
+		return nil, err
+	}
+	time.Sleep(usageInterval)
+	host, err := hostload.Read()
+	if err != nil {
+		return nil, err
+	}
+	u := &pb.NodeUsage{
+		MilliCpus: host.MilliCPUs(before), Cpus: host.CPUs, Memory: host.Memory, MemoryTotal: host.MemoryTotal,
+		Services: serviceUsage(tasks, taskStats(a)),
+	}
+	for _, disk := range disks(d.cfg, new([]doctor.Finding)) {
+		used := disk.Size - min(disk.Free, disk.Size)
+		u.Disks = append(u.Disks, &pb.FileSystemUsage{Dir: printable(disk.Dir), Used: used, Size: disk.Size})
+	}
+	return u, nil
+}
+
+type serviceTask struct {
+	service swarmnet.ServiceID
+	task    swarmnet.TaskID
+}
+
+func taskStats(a *agent.Agent) map[serviceTask]*pb.SandboxStats {
+	all := map[serviceTask]*pb.SandboxStats{}
+	for _, sb := range a.Tasks() {
+		if sb.State == swarmnet.SandboxRunning {
+			all[serviceTask{sb.ServiceID, sb.ID}] = statsOf(a, sb)
+		}
+	}
+	return all
+}
+
+// serviceUsage adds up the tasks that are in both readings.
+func serviceUsage(before, after map[serviceTask]*pb.SandboxStats) []*pb.ServiceUsage {
+	sums := map[swarmnet.ServiceID]*pb.ServiceUsage{}
+	for key, now := range after {
+		was := before[key]
+		if was == nil {
+			continue
+		}
+		sum := sums[key.service]
+		if sum == nil {
+			sum = &pb.ServiceUsage{Service: string(key.service)}
+			sums[key.service] = sum
+		}
+		used := max(0, now.GetCpu().AsDuration()-was.GetCpu().AsDuration())
+		passed := max(usageInterval, now.GetAt().AsTime().Sub(was.GetAt().AsTime()))
+		sum.Tasks++
+		sum.MilliCpus += uint64(1000 * used / passed)
+		sum.Memory += now.GetMemory()
+	}
+	return slices.Collect(maps.Values(sums))
+}
