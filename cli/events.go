@@ -29,6 +29,8 @@ type event struct {
 	Revision                                     uint64
 	From, Via, Cert                              string        `json:",omitempty"`
 	Changes                                      []fieldChange `json:",omitempty"`
+	Summary, Severity, Node, Cause               string        `json:",omitempty"`
+	ExitCode                                     int32         `json:",omitempty"`
 }
 
 // fieldChange is a setting with its old and its new value.
@@ -43,6 +45,8 @@ func eventFromProto(scope string, m *pb.Event) event {
 		Time: m.GetAt().AsTime(), Scope: scope, Type: m.GetKind(), Action: m.GetAction(), ID: m.GetId(),
 		Name: m.GetName(), Actor: m.GetActor(), Detail: m.GetDetail(), Revision: m.GetRevision(),
 		From: m.GetOrigin().GetFrom(), Via: m.GetOrigin().GetVia(), Cert: m.GetOrigin().GetCert(),
+		Summary: m.GetSummary(), Severity: m.GetSeverity(), Node: m.GetNodeName(), Cause: m.GetCause(),
+		ExitCode: m.GetExitCode(),
 	}
 	for _, c := range m.GetChanges() {
 		e.Changes = append(e.Changes, fieldChange{c.GetField(), c.GetOld(), c.GetNew()})
@@ -62,6 +66,9 @@ func (e event) String() string {
 	if e.Detail != "" {
 		s += ": " + e.Detail
 	}
+	if e.Summary != "" {
+		s += "; " + e.Summary
+	}
 	if e.Action != "create" { // the settings of a new object are too many for a line
 		for _, c := range e.Changes {
 			s += "; " + c.String()
@@ -78,19 +85,20 @@ func (e event) String() string {
 
 var (
 	eventKinds = strings.Fields("address admin-cert cluster config endpoint image login network node sandbox " +
-		"secret service slot task")
+		"secret service slot task volume")
 	eventActions = []string{"connect", "create", "die", "disconnect", "drift", "remove", "rename", "start", "stop", "update"}
 )
 
 func eventFilters() map[string]filterFunc[event] {
 	known := map[string]filterFunc[event]{
-		"scope":  func(e event, v string) bool { return e.Scope == v },
-		"type":   func(e event, v string) bool { return e.Type == v },
-		"event":  func(e event, v string) bool { return e.Action == v },
-		"action": func(e event, v string) bool { return e.Action == v },
-		"actor":  func(e event, v string) bool { return e.Actor == v },
-		"id":     func(e event, v string) bool { return strings.HasPrefix(e.ID, v) },
-		"name":   func(e event, v string) bool { return e.Name == v },
+		"scope":    func(e event, v string) bool { return e.Scope == v },
+		"type":     func(e event, v string) bool { return e.Type == v },
+		"event":    func(e event, v string) bool { return e.Action == v },
+		"action":   func(e event, v string) bool { return e.Action == v },
+		"actor":    func(e event, v string) bool { return e.Actor == v },
+		"id":       func(e event, v string) bool { return strings.HasPrefix(e.ID, v) },
+		"name":     func(e event, v string) bool { return e.Name == v },
+		"severity": func(e event, v string) bool { return e.Severity == v },
 	}
 	for _, k := range eventKinds {
 		known[k] = func(e event, v string) bool { return e.Type == k && (e.Name == v || e.ID == v) }
@@ -105,6 +113,7 @@ func (a *app) eventsCmd() *cobra.Command {
 	)
 	known := eventFilters()
 	values := map[string][]string{"scope": {"node", "cluster"}, "type": eventKinds, "event": eventActions, "action": eventActions}
+	values["severity"] = []string{"failure", "notice", "routine"}
 	cmd := &cobra.Command{Use: "events", Short: "Stream events from this node and its cluster", Args: exactly(), RunE: func(cmd *cobra.Command, _ []string) error {
 		pass, err := parseFilters(filters, known)
 		if err == nil {
@@ -138,7 +147,7 @@ func (a *app) eventsCmd() *cobra.Command {
 	cmd.Flags().StringVar(&since, "since", "", "also show past events, from a time, a duration ago (10m) or a revision")
 	cmd.Flags().StringVar(&until, "until", "", "end at a time (2006-01-02T15:04:05Z) or a duration ago (0s: now)")
 	cmd.Flags().StringVar(&format, "format", "", "json or a Go template")
-	cmd.Flags().StringArrayVarP(&filters, "filter", "f", nil, "KEY=VALUE: scope, type, action (or event), actor, id, name, or a type's name or id; repeatable")
+	cmd.Flags().StringArrayVarP(&filters, "filter", "f", nil, "KEY=VALUE: scope, type, action (or event), actor, severity, id, name, or a type's name or id; repeatable")
 	a.mustCompleteFlag(cmd, "filter", completeFilter(sortedKeys(known), values))
 	return cmd
 }

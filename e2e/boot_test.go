@@ -67,6 +67,7 @@ func TestContainersLongBootAfterARelease(t *testing.T) {
 	boot := c.suffer("n3", powerCut)
 	c.awaitNode("n3", "down")
 	c.must("n1", "service", "release", "db.1")
+	c.sh("n1", pastEvents+"-f type=slot", "db.1 released from n")
 	c.runsOn("db", "n2")
 	start := c.suffer("n1", daemonKilled)
 	boot()

@@ -90,6 +90,7 @@ func TestE2EMetrics(t *testing.T) {
 	c.must("n1", "address", "create", "--ip", front4.String(), "front")
 	c.must("n1", "service", "create", "-d", "--name", "late", "--constraint", "node.labels.a==b", "--", "true")
 	c.must("n1", "network", "create", "own")
+	c.must("n1", "cluster", "admin-cert", "-o", t.TempDir()+"/admin")
 	c.box("box", "--network", "own")
 	c.resolve("box", "box")
 	c.agree("n2")

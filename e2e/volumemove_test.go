@@ -30,6 +30,8 @@ func TestContainersMoveWithTheirVolumes(t *testing.T) {
 	fails("swarmnet volume move data n1", "no containerd")
 
 	c.sh(lab.Outside, admin+"swarmnet volume move data n2", "stopping db.1", "stopping reader.1", "copying wal")
+	c.awaitOutput("n1", pastEvents+"-f volume=data -f severity=notice --format '{{.Summary}}'",
+		"^moving from n3 to n2\nmoved from n3 to n2$")
 	c.runsOn("db", "n2")
 	c.runsOn("reader", "n2")
 	c.hasCopies("wal", "n2=current n3=outdated")

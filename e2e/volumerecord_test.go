@@ -55,6 +55,7 @@ func TestContainersKeepTheRecordedCopy(t *testing.T) {
 	t.Log("a reader is released with its writer")
 	c.sh("n1", createWitness+" --name backup -v data:/data:ro"+sleeps)
 	c.sh("n1", "swarmnet service release --stop --node n3 db.1 2>&1", "takes backup.1 along", "stays on n2")
+	c.sh("n1", pastEvents, "db.1 reassigned from n2 to n3", "outdated on n2")
 	c.finds("backup", "")
 	c.runsOn("db", "n3")
 	c.sh("n1", "swarmnet service release backup.1 2>&1", "has already gone to n3")

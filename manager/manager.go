@@ -106,6 +106,7 @@ func New(cfg Config) (*Manager, error) {
 		cfg: cfg, log: cfg.Logger, listener: l, replica: newReplica(),
 		removed: make(chan struct{}), ready: make(chan struct{}), successor: make(chan uint64, 1),
 	}
+	m.replica.evidence.log = m.log
 	m.checkups.wanted = make(chan struct{})
 	m.ca = &caServer{m: m}
 	m.relay = &relayServer{m: m, room: make(chan struct{}, maxRelayed)}

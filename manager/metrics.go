@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
@@ -65,6 +66,8 @@ func (m *Manager) Collect(s *metrics.Scrape) {
 		v := m.View()
 		collectNodes(s, v)
 		collectServices(s, v)
+		m.replica.evidence.collect(s, v)
+		collectAdminCerts(s, v)
 		collectNetworks(s, v)
 		if memory := m.Memory(); memory.Budget > 0 {
 			s.Add(metrics.ClusterMemoryNeed, float64(memory.Need))
@@ -129,6 +132,13 @@ func collectBalancing(s *metrics.Scrape, v *state.State, spec swarmnet.ServiceSp
 	}
 	s.Add(metrics.ServiceBalancing, unmet,
 		spec.Name, spec.Affinity.String(), strings.Join(spec.Prefer, ","), spec.Balance.String())
+}
+
+func collectAdminCerts(s *metrics.Scrape, v *state.State) {
+	for _, c := range findings.WatchedCerts(v, time.Now()) {
+		s.Add(metrics.AdminCertificateExpiry, float64(c.Expires.Unix()), c.Name)
+		s.Add(metrics.AdminCertificateStart, float64(c.Meta.CreatedAt.Unix()), c.Name)
+	}
 }
 
 func collectNetworks(s *metrics.Scrape, v *state.State) {

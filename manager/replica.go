@@ -28,10 +28,11 @@ type replica struct {
 	clock   *clock
 
 	counters counters
+	evidence *evidence
 }
 
 func newReplica() *replica {
-	r := &replica{changes: newRing[state.Event](retained, retainedRoom, 0), clock: newClock()}
+	r := &replica{changes: newRing[state.Event](retained, retainedRoom, 0), clock: newClock(), evidence: newEvidence()}
 	r.now.Store(state.New())
 	return r
 }
@@ -64,7 +65,9 @@ func (r *replica) Apply(entries []raftnode.Entry) ([]any, error) {
 			upTo = c.Revision
 			r.counters.noteChange(c)
 			if !c.Acknowledgement() && !c.Counting() {
-				events = append(events, ringEntry[state.Event]{c.Revision, c.Event()})
+				event := es.Event(c)
+				r.evidence.noteChange(c, event.Outcome, r.counters.leading.Load())
+				events = append(events, ringEntry[state.Event]{c.Revision, event})
 			}
 		}
 	}
@@ -75,6 +78,7 @@ func (r *replica) Apply(entries []raftnode.Entry) ([]any, error) {
 		}
 	}
 	if upTo > 0 {
+		r.evidence.keep(events)
 		r.changes.append(upTo, events...)
 	}
 	return out, nil

@@ -55,6 +55,12 @@ groups:
         annotations:
           summary: "The service {{ $labels.service }} lacks {{ $value }} tasks."
           description: "`swarmnet doctor {{ $labels.service }}` names the cause and the cure."
+      - alert: SwarmnetTaskFailed
+        expr: sum by (job, service) (increase(swarmnet_service_task_failures_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A task of {{ $labels.service }} has failed."
+          description: "`swarmnet service ps --no-trunc {{ $labels.service }}` shows its node and the cause."
       - alert: SwarmnetUpdatePaused
         expr: max by (job, service) (swarmnet_service_update_paused) == 1
         for: 1m
@@ -131,6 +137,16 @@ groups:
         annotations:
           summary: "The {{ $labels.which }} certificate of {{ $labels.instance }} expires soon."
           description: "A node renews its certificate half-way: see its log. For the root, run cluster ca --rotate."
+      - alert: SwarmnetAdminCertificateExpiring
+        expr: >-
+          max by (job, name) (swarmnet_admin_certificate_expiry_timestamp_seconds - time()
+          < (swarmnet_admin_certificate_expiry_timestamp_seconds
+          - swarmnet_admin_certificate_start_timestamp_seconds) / 4)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The admin certificate of {{ $labels.name }} expires soon, or has expired."
+          description: "Run `swarmnet cluster admin-cert renew {{ $labels.name }}`, or revoke it."
       - alert: SwarmnetNetworkNearlyFull
         expr: >-
           sum by (job, network) (swarmnet_network_addresses{state="used"})

@@ -156,6 +156,24 @@ tests:
         exp_samples: [{labels: '{alertname="SwarmnetCertificateExpiring",job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'swarmnet_admin_certificate_expiry_timestamp_seconds{job="bad"}', values: 2000x30}
+      - {series: 'swarmnet_admin_certificate_expiry_timestamp_seconds{job="good"}', values: 9000x30}
+      - {series: 'swarmnet_admin_certificate_start_timestamp_seconds{job="bad"}', values: -9000x30}
+      - {series: 'swarmnet_admin_certificate_start_timestamp_seconds{job="good"}', values: -9000x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SwarmnetAdminCertificateExpiring",job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'swarmnet_service_task_failures_total{job="bad"}', values: 0x15 1x15}
+      - {series: 'swarmnet_service_task_failures_total{job="good"}', values: 0 7x14 0x15}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SwarmnetTaskFailed",job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'swarmnet_network_addresses{state="used",job="bad"}', values: 91x30}
       - {series: 'swarmnet_network_addresses{state="used",job="good"}', values: 89x30}
       - {series: 'swarmnet_network_addresses{state="free",job="bad"}', values: 9x30}

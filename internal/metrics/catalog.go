@@ -54,8 +54,11 @@ const (
 	Fault
 	ServiceTasksDesired
 	ServiceTasks
+	ServiceTaskFailures
 	ServiceUpdatePaused
 	ServiceBalancing
+	AdminCertificateExpiry
+	AdminCertificateStart
 	NetworkAddresses
 	ClusterMemoryNeed
 	ClusterMemoryBudget
@@ -165,10 +168,16 @@ var Catalog = [...]Description{
 	ServiceTasks: {"swarmnet_service_tasks", "gauge", "service state",
 		"Tasks, without those that are stopped, replaced or on a node that is down. " +
 			"The state running is present even if it is 0."},
+	ServiceTaskFailures: {"swarmnet_service_task_failures_total", "counter", "service",
+		"Tasks that failed, could not start or were lost with their node, while this manager was the leader."},
 	ServiceUpdatePaused: {"swarmnet_service_update_paused", "gauge", "service",
 		"1 if an update or a rollback has failed and waits for a user."},
 	ServiceBalancing: {"swarmnet_service_balancing_unmet_nodes", "gauge", "service affinity prefer balance",
 		"Nodes that do not balance a service as it asks. It is present only for services with a choice of balancing."},
+	AdminCertificateExpiry: {"swarmnet_admin_certificate_expiry_timestamp_seconds", "gauge", "name",
+		"Expiry time of a holder's admin certificate, excluding revoked, renewed and long-expired ones."},
+	AdminCertificateStart: {"swarmnet_admin_certificate_start_timestamp_seconds", "gauge", "name",
+		"Time at which that admin certificate was issued."},
 	NetworkAddresses: {"swarmnet_network_addresses", "gauge", "network state",
 		"Addresses for automatic allocation in the subnets of a network's fuller family: free or used."},
 	ClusterMemoryNeed: {"swarmnet_cluster_memory_need_bytes", "gauge", "",

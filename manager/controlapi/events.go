@@ -2,6 +2,7 @@ package controlapi
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,6 +17,11 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
+// historian is a Backend that remembers some events from before Retained.
+type historian interface {
+	NotableEvents(upTo uint64) []state.Event
+}
+
 // Events streams changes from a revision or a time on, until the caller disconnects or the until time is reached. It
 // returns OUT_OF_RANGE if the requested changes are no longer retained, because the caller is too slow or has
 // reconnected too late. It also does so for a revision that the cluster has not reached.
@@ -25,15 +31,20 @@ func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) e
 		return err
 	}
 	since := req.GetSince()
-	switch now := s.b.View().Revision(); {
-	case since > now:
-		return status.Errorf(codes.OutOfRange, "revision %d does not exist yet: the cluster is at %d", since, now)
+	began := s.b.View().Revision()
+	var older []state.Event
+	switch {
+	case since > began:
+		return status.Errorf(codes.OutOfRange, "revision %d does not exist yet: the cluster is at %d", since, began)
 	case since != 0 && req.GetRemaining() > 0:
 		since-- // the last events of this revision are wanted, too
 	case since == 0 && req.GetSinceTime() != nil:
 		since = s.b.Retained()
+		if h, ok := s.b.(historian); ok {
+			older = h.NotableEvents(since)
+		}
 	case since == 0:
-		since = now
+		since = began
 	}
 	_ = grpc.SendHeader(ctx, nil) // tells the client that it misses no later event
 	var until time.Time
@@ -49,6 +60,8 @@ func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) e
 		if err != nil {
 			return err
 		}
+		changes = slices.Insert(changes, 0, older...)
+		older = nil
 		// No object is kept with its events. One that has changed again since is sent with a later event.
 		v := s.b.View()
 		for _, c := range changes {
@@ -56,6 +69,9 @@ func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) e
 				continue
 			}
 			if req.GetSinceTime() != nil && c.At.Before(req.GetSinceTime().AsTime()) || !until.IsZero() && !c.At.Before(until) {
+				continue
+			}
+			if req.GetBriefPast() && c.Outcome == nil && c.Revision <= began {
 				continue
 			}
 			e := event(c)
@@ -85,11 +101,29 @@ func event(e state.Event) *pb.Event {
 	out := &pb.Event{
 		Revision: e.Revision, At: timestamppb.New(e.At), Kind: string(e.Kind), Action: e.Action,
 		Id: e.ID, Name: e.Name, Actor: e.Actor, Detail: e.Detail, Remaining: e.Remaining, Origin: origin.Proto(),
+		Severity: severity(e.Outcome),
+	}
+	if o := e.Outcome; o != nil {
+		out.Summary = o.Summary
+		out.Topic = o.Topic
+		out.NodeName = o.Node
+		out.ExitCode = int32(o.ExitCode)
+		out.Cause = string(o.Cause)
 	}
 	for _, f := range fields {
 		out.Changes = append(out.Changes, &pb.FieldChange{Field: f.Field, Old: f.Old, New: f.New})
 	}
 	return out
+}
+
+func severity(o *state.Outcome) string {
+	switch {
+	case o == nil:
+		return "routine"
+	case o.Failure:
+		return "failure"
+	}
+	return "notice"
 }
 
 // setObject adds the object to its event if its last change is the event's.

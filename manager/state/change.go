@@ -57,6 +57,7 @@ type Event struct {
 	Action, ID, Name, Detail string
 	// Remaining is the number of events of the same revision that follow. It is the same on every manager.
 	Remaining uint32
+	Outcome   *Outcome // nil for routine events; see Entries.Event
 	request   *request // nil for most events, which come from planners and nodes
 }
 
@@ -90,6 +91,9 @@ func (c Change) Event() Event {
 // Size returns the memory that the event takes, in bytes.
 func (e Event) Size() int {
 	n := int(unsafe.Sizeof(e)) + len(e.Actor) + len(e.ID) + len(e.Name) + len(e.Detail)
+	if o := e.Outcome; o != nil {
+		n += int(unsafe.Sizeof(*o)) + len(o.Summary) + len(o.Topic)
+	}
 	if r := e.request; r != nil {
 		n += int(unsafe.Sizeof(*r)) + len(r.origin.From) + len(r.origin.Via) + len(r.origin.Cert)
 		for _, f := range r.fields {

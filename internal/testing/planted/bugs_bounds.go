@@ -21,11 +21,35 @@ func boundBugs() []Bug {
 		Test: Test{"internal/limits", "TestWarningBeginsAtEightyPercent"},
 		Why:  "Nothing warns before the budget is used up.",
 	}, {
-		Name: "bound-task-per-attempt", File: "manager/orchestrator/rollout.go",
+		Name: "bound-task-per-attempt", File: "manager/orchestrator/history.go",
 		Old:  " && s.d.View().Level() < swarmnet.CountingLevel {",
 		New:  " {",
 		Test: Test{"manager/planner", "TestManyAttemptsTakeLittleRoom"},
 		Why:  "Each restart attempt keeps a task.",
+	}, {
+		Name: "loop-hides-first-failure", File: "manager/orchestrator/history.go",
+		Old:  "return first, from + 1",
+		New:  "return nil, from",
+		Test: Test{"manager/orchestrator", "TestHistoryKeepsTheFirstFailureOfASeries"},
+		Why:  "A crash loop deletes the task that began it.",
+	}, {
+		Name: "loop-fills-history", File: "internal/series/series.go",
+		Old:  "e.index >= l.Ends &&",
+		New:  "false &&",
+		Test: Test{"internal/series", "TestLoopsDisplaceNothing"},
+		Why:  "A long series displaces other events.",
+	}, {
+		Name: "loop-flushes-node-events", File: "agent/local/store/history.go",
+		Old:  "return string(e.Sandbox.ServiceID)",
+		New:  "return e.ID",
+		Test: Test{"agent/local/store", "TestCrashLoopsFlushNoOtherEvent"},
+		Why:  "Each task of a crash loop is a series of its own.",
+	}, {
+		Name: "loop-flushes-cluster-events", File: "manager/evidence.go",
+		Old:  "e.Revision <= upTo",
+		New:  "false",
+		Test: Test{"manager", "TestCrashLoopFlushesNoNews"},
+		Why:  "Events end with the ring.",
 	}, {
 		Name: "bound-template-text", File: "internal/secrets/meter.go",
 		Old:  "maxTexts  = 64 << 20",
