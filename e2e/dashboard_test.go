@@ -55,7 +55,9 @@ func TestE2EDashboard(t *testing.T) {
 	b.shows("#totals", "Nodes ready 3 / 3 .* Managers 3 / 3 quorum.* 11 / 11 .* Drift repaired")
 	b.shows("#services", "web healthy 3 / 3 8080→80/tcp app")
 	b.shows("#networks", "app 244 free .* data internal 19 free")
-	b.shows("#events", "task logs")
+	b.shows("#events", `task logs.n\d started on n\d`)
+	b.shows("#nodes", `n3 .* CPU \d+% Mem [1-9]\d*% Disk \d+%`)
+	b.shows("#services", `8080→80/tcp app \d+% [\d.]+ MB`)
 	b.await(`document.title == "swarmnet"`)
 	b.picture("light")
 
@@ -64,6 +66,7 @@ func TestE2EDashboard(t *testing.T) {
 	b.await(`$$("#nodes .task.good").length == 13`)
 	c.must("n1", "service", "scale", "web=3")
 	b.await(`$$("#nodes .task").length == 11`)
+	b.shows("#events", "service web changed Replicas 5 → 3")
 	c.agree(threeNodes...)
 
 	tracesByMouse(b)
@@ -169,6 +172,7 @@ func TestE2EDashboardOfALab(t *testing.T) {
 	c.refused("n1", 2, []string{"loopback"}, "dashboard", "--addr", "192.0.2.1:9748")
 	c.must("n1", "service", "create", "--name", "db", "-e", "A=hush!", "--label", "a=hush!",
 		"--", "sh", "-c", "sleep 999 #hush!")
+	c.must("n1", "service", "update", "-d", "--label-add", "hush!=hush!", "db", "--", "sh", "-c", "sleep 998 #hush!")
 	cmd := exec.CommandContext(t.Context(), binary, "lab", "--name", c.Name, "dashboard", "--addr", "127.0.0.1:0")
 	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()
@@ -185,7 +189,8 @@ func TestE2EDashboardOfALab(t *testing.T) {
 	}
 	defer r.Body.Close()
 	stream := bufio.NewReader(r.Body)
-	for all := ""; !strings.Contains(all, `"db.1"`) || !strings.Contains(all, `"drift"`); {
+	for all := ""; !strings.Contains(all, `"db.1"`) || !strings.Contains(all, `"drift"`) ||
+		!strings.Contains(all, "Command"); {
 		line, err := stream.ReadString('\n')
 		if all += line; err != nil || strings.Contains(all, "hush!") {
 			t.Fatalf("%v: %s", err, all)

@@ -41,6 +41,7 @@ type fakeDiagnosis struct {
 	pb.UnimplementedDiagnosisServer
 	findings atomic.Pointer[pb.DoctorResponse]
 	flows    atomic.Pointer[pb.FlowReport]
+	usage    atomic.Pointer[pb.ListUsageResponse]
 }
 
 // loneBrowser starts a browser on a node without a daemon.
@@ -121,6 +122,10 @@ func (d *fakeDiagnosis) Examine(context.Context, *pb.ExamineRequest) (*pb.Doctor
 
 func (d *fakeDiagnosis) ListFlows(context.Context, *pb.ListFlowsRequest) (*pb.FlowReport, error) {
 	return ifImplemented(d.flows.Load())
+}
+
+func (d *fakeDiagnosis) ListUsage(context.Context, *pb.ListUsageRequest) (*pb.ListUsageResponse, error) {
+	return ifImplemented(d.usage.Load())
 }
 
 func (c *fakeManagers) ListFloatingAddresses(context.Context, *pb.ListFloatingAddressesRequest) (

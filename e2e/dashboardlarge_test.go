@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -18,6 +20,7 @@ func TestE2EDashboardLarge(t *testing.T) {
 	slow(t, 20)
 	c, b := loneBrowser(t)
 	managers := newLargeCluster()
+	managers.addEvidence()
 	url := c.dashboardOf(managers)
 
 	b.open(url)
@@ -30,6 +33,12 @@ func TestE2EDashboardLarge(t *testing.T) {
 	b.logFirstContent()
 	b.shows("#problems", "node host-42 .* disconnected")
 	b.shows(".node", "^host-42")
+	b.shows("#nodes", "host-43 faulty .* disk: /var/lib/swarmnet has 12 MB free CPU 42% Mem 25% Disk 100%")
+	b.shows("#services", "shop-1 .* ≥ 99% ≥ 990 MB")
+	b.shows("#expiry", "the certificate of ci")
+	managers.sendMoveAndCrashLoop()
+	b.shows("#events", `^Events \S+ task shop-1.100 failed on host-1 exit status 1 latest of several since \S+ `+
+		`\S+ task shop-1.1 failed on host-1 out of memory \S+ volume pgdata moved from host-1 to host-2$`)
 	b.screen(1360, 1400, "light")
 	b.picture("large")
 
@@ -53,7 +62,7 @@ func (c cluster) loopbackBytes(node string) (n int) {
 }
 
 func newLargeCluster() *fakeManagers {
-	c := &fakeManagers{events: make(chan *pb.Event, 1)}
+	c := &fakeManagers{events: make(chan *pb.Event, 1), history: make(chan *pb.Event, loopFailures+1)}
 	for i := range byte(100) {
 		n := swarmnet.Node{ID: swarmnet.NodeID(swarmnet.NewID()), Status: swarmnet.NodeStatus{State: swarmnet.NodeReady}}
 		n.Description.Hostname, n.Description.VTEP = fmt.Sprint("host-", i+1), netip.AddrFrom4([4]byte{192, 0, 2, i + 1})
@@ -78,6 +87,7 @@ func newLargeCluster() *fakeManagers {
 		s := swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.NewID())}
 		s.Ports = []swarmnet.PortSpec{{Published: 8001 + i, Target: 80}}
 		s.Spec.Name, s.Spec.Networks = fmt.Sprint("shop-", i+1), []swarmnet.NetworkAttachment{{Network: network.ID}}
+		s.Spec.Task.Container = &swarmnet.Container{Image: "registry.example.com/shop/frontend:1.24"}
 		m := wire.ServiceToProto(s)
 		m.Status = wire.ServiceStatusToProto(swarmnet.ServiceStatus{Running: 100, Desired: 100})
 		c.services.Services = append(c.services.Services, m)
@@ -94,4 +104,46 @@ func newLargeCluster() *fakeManagers {
 		}
 	}
 	return c
+}
+
+// addEvidence gives a large cluster its usage, a full disk, and a certificate that expires.
+func (c *fakeManagers) addEvidence() {
+	usage := &pb.ListUsageResponse{}
+	for i, n := range c.nodes.Nodes {
+		usage.Nodes = append(usage.Nodes, &pb.NodeUsage{
+			Node: n.GetId(), Cpus: 4, MilliCpus: uint64(40 * i), Memory: 2e9, MemoryTotal: 8e9,
+			Disks: []*pb.FileSystemUsage{{Dir: "/var/lib/swarmnet", Used: 3e10, Size: 1e11}},
+		})
+		for _, s := range c.services.Services {
+			u := &pb.ServiceUsage{Service: s.GetId(), Tasks: 1, MilliCpus: 10, Memory: 1e7}
+			usage.Nodes[i].Services = append(usage.Nodes[i].Services, u)
+		}
+	}
+	usage.Nodes[41] = &pb.NodeUsage{Node: c.nodes.Nodes[41].GetId(), Error: "the node is disconnected"}
+	usage.Nodes[42].Disks[0].Used = 1e11
+	c.diagnosis.usage.Store(usage)
+
+	const why = "/var/lib/swarmnet has 12 MB free"
+	full, found := c.nodes.Nodes[42], c.diagnosis.findings.Load()
+	full.Failures = []*pb.PartFailure{{Part: "disk", Why: why}}
+	found.Findings = append(found.Findings,
+		&pb.Finding{Kind: "node", Id: full.GetId(), Check: "disk", Verdict: "wrong", Found: why},
+		&pb.Finding{Kind: "cluster", Check: "admin-cert", Verdict: "note", Found: "the certificate of ci expires soon"})
+}
+
+const loopFailures = 2500
+
+func (c *fakeManagers) sendMoveAndCrashLoop() {
+	c.history <- &pb.Event{
+		Kind: "volume", Name: "pgdata", At: timestamppb.Now(), Severity: "notice",
+		Summary: "moved from host-1 to host-2",
+	}
+	cause := "out of memory"
+	for i := range uint64(loopFailures) {
+		c.history <- &pb.Event{
+			Kind: "task", Name: fmt.Sprint("shop-1.", i%100+1), At: timestamppb.Now(), Revision: i + 1,
+			Severity: "failure", Topic: "loop", Summary: "failed on host-1: " + cause,
+		}
+		cause = "exit status 1"
+	}
 }

@@ -4,16 +4,15 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/series"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -24,23 +23,21 @@ const (
 	minPause, maxPause = 100 * time.Millisecond, 2 * time.Second
 	// reopenAfter is the pause before a broken stream is opened again.
 	reopenAfter = time.Second
-	// keptEvents is the number of the cluster's events on the page.
-	keptEvents = 200
 )
 
 // feed keeps the tables up to date.
 type feed struct {
-	api      api
-	wake     chan struct{}
-	revision atomic.Uint64 // of the last read
-	objects  tables        // of the last read; used only by run
+	api     api
+	wake    chan struct{}
+	objects tables // of the last read; used only by run
 
 	volumesStale atomic.Bool // set if the volumes may have changed since their last list began
 
 	mu      sync.Mutex
-	events  []*pb.Event
+	events  series.History[*pb.Event]
 	drift   map[string]*pb.NodeDrift // by node id
 	flows   tables
+	usage   tables
 	volumes volumes
 	tables  tables
 	changed chan struct{} // closed when tables is replaced
@@ -82,7 +79,6 @@ func (f *feed) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.revision.Store(tasks.listed)
 	var outdated atomic.Bool
 	streams.Go(func() {
 		tasks.follow(ctx, f.api, f.poke)
@@ -91,6 +87,7 @@ func (f *feed) follow(ctx context.Context) error {
 	streams.Go(func() { repeat(ctx, f.followEvents) })
 	streams.Go(func() { repeat(ctx, f.followDrift) })
 	streams.Go(func() { f.followFlows(ctx) })
+	streams.Go(func() { f.followUsage(ctx) })
 	streams.Go(func() { f.followVolumes(ctx) })
 	var known findings
 	for last := (*snapshot)(nil); last == nil || !outdated.Load(); {
@@ -103,7 +100,6 @@ func (f *feed) follow(ctx context.Context) error {
 			f.objects, known = now.tables(found), found
 		}
 		last = now
-		f.revision.Store(now.revision)
 		f.publish(nil)
 		sleep(ctx, min(max(time.Since(start), minPause), maxPause), nil)
 		sleep(ctx, pollEvery, f.wake)
@@ -111,17 +107,18 @@ func (f *feed) follow(ctx context.Context) error {
 	return nil
 }
 
-// publish replaces the tables by objects, the flows, the volumes, the events and the error of the last read.
+// publish replaces the tables by objects, the flows, the usage, the volumes, the events and the error of the last read.
 func (f *feed) publish(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	t := tables{}
 	maps.Copy(t, f.objects)
 	maps.Copy(t, f.flows)
+	maps.Copy(t, f.usage)
 	t.put("volumes", "self", f.volumes.summary())
 	t.put("feed", "self", object{"error": status.Convert(err).Message()})
-	for _, e := range f.events {
-		t.put("event", fmt.Sprint(e.GetRevision(), "-", e.GetRemaining()), eventOf(e))
+	for e, place := range f.events.All() {
+		t.put("event", fmt.Sprint(e.GetRevision(), "-", e.GetRemaining()), eventOf(e, place))
 	}
 	for id, d := range f.drift {
 		if id := swarmnet.ShortID(id); t["node"][id] != nil {
@@ -146,36 +143,6 @@ func (f *feed) poke() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
-	}
-}
-
-// followEvents collects events, beginning with recent ones, until the stream breaks.
-func (f *feed) followEvents(ctx context.Context) {
-	req := &pb.EventsRequest{Since: max(f.revision.Load(), keptEvents) - keptEvents, SinceTime: &timestamppb.Timestamp{}}
-	if status.Code(f.receiveEvents(ctx, req)) == codes.OutOfRange {
-		req.Since = 0             // all that the manager still has
-		f.receiveEvents(ctx, req) //nolint:errcheck // run reports that the manager does not answer
-	}
-}
-
-func (f *feed) receiveEvents(ctx context.Context, req *pb.EventsRequest) error {
-	stream, err := f.api.control.Events(ctx, req)
-	if err != nil {
-		return err
-	}
-	var events []*pb.Event
-	for first := true; ; first = false {
-		e, err := stream.Recv()
-		if err != nil {
-			return err
-		}
-		if first || affectsVolumes(e) { // events may have been lost before the first
-			f.volumesStale.Store(true)
-		}
-		if !slices.Contains([]string{"endpoint", "slot", "volume"}, e.GetKind()) { // the events of its task say more
-			events = append(events[max(0, len(events)+1-keptEvents):], e)
-		}
-		f.update(func() { f.events = events })
 	}
 }
 

@@ -64,13 +64,19 @@ func (s *snapshot) node(n swarmnet.Node, fs findings) object {
 	for _, p := range n.Degraded {
 		degraded = append(degraded, object{"published": p.Published, "protocol": p.Protocol.String()})
 	}
+	conditions := []object{}
+	for _, f := range n.Failures {
+		if n.Status.State == swarmnet.NodeReady && f.Part != swarmnet.PartSomePaths { // those are another node's fault
+			conditions = append(conditions, object{"part": f.Part, "why": f.Why})
+		}
+	}
 	d := n.Description
 	return fs.judge("node", short(n.ID), nodeHealth(n)).addTo(object{
 		"name": n.Name(), "role": n.Spec.Role.String(), "availability": n.Spec.Availability.String(),
 		"ready": n.Status.State == swarmnet.NodeReady, "since": n.Status.Since.UnixMilli(), "degraded": degraded,
 		"leader": manager.GetLeader(), "voter": manager != nil && !manager.GetLearner(),
-		"reachable": manager.GetReachable(),
-		"addr":      cmp.Or(d.GossipAddr.Addr(), d.VTEP), "vtep": d.VTEP, "mtu": d.UnderlayMTU,
+		"reachable": manager.GetReachable(), "conditions": conditions,
+		"addr": cmp.Or(d.GossipAddr.Addr(), d.VTEP), "vtep": d.VTEP, "mtu": d.UnderlayMTU,
 		"version": d.Version, "kernel": d.Kernel, "balancer": d.Balancer,
 		"outboundOnly": d.OutboundOnly, "seenFrom": d.SeenFrom, "paths": ordered.Map(n.Paths, swarmnet.PeerPath.String),
 	})
@@ -185,17 +191,6 @@ func networkOf(n swarmnet.Network, held []netip.Addr, fs findings) object {
 		"ingress": n.Spec.Ingress, "internal": n.Spec.Internal, "attachable": n.Spec.Attachable,
 		"encrypted": n.Encrypted, "multicast": n.Spec.Multicast, "used": room.Used, "free": room.Free,
 	})
-}
-
-func eventOf(e *pb.Event) object {
-	detail := e.GetDetail()
-	if rest, ok := strings.CutPrefix(detail, e.GetKind()+" "); ok { // KIND NAME DETAILS
-		_, detail, _ = strings.Cut(rest, " ")
-	}
-	return object{
-		"at": e.GetAt().AsTime().UnixMilli(), "revision": e.GetRevision(), "kind": e.GetKind(), "action": e.GetAction(),
-		"object": short(e.GetId()), "name": strings.TrimSuffix(e.GetName(), "."+e.GetId()), "detail": detail,
-	}
 }
 
 func driftOf(d *pb.NodeDrift) object {

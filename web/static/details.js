@@ -9,6 +9,7 @@ import {
   spaced, table, worstFirst,
 } from "./parts.js";
 import { flows, party, trafficOf } from "./traffic.js";
+import { nodeUsage, serviceUsage } from "./usage.js";
 import { volumesOf } from "./volumes.js";
 
 export const views = new Map(Object.entries({ task, service, node, network, address, flows, party }));
@@ -26,9 +27,14 @@ export function details(kind, id, close) {
     !o ? empty(ofMap ? "This is not on the map." : `This ${kind} has been stopped or removed.`) : [
       findingsOf(o),
       views.get(kind)(o),
-      !ofMap && section("Events", eventList(`events ${id}`, events().filter((e) => e.object === id))),
+      !ofMap && section("Events", eventList(`events ${id}`, events().filter((e) => concerns(e, o)))),
     ]);
 }
+
+// concerns reports whether an event is about an object, or about one of its tasks.
+const concerns = (e, o) => e.object === o.id ||
+  o.kind === "node" && e.node === o.name ||
+  o.kind === "service" && e.kind === "task" && e.name.startsWith(`${o.name}.`);
 
 const facts = (rows) =>
   h("dl.facts", Object.entries(rows).map(([name, value]) => value && [h("dt", name), h("dd", [value])]));
@@ -158,6 +164,7 @@ function service(s) {
       Image: s.image && mono(s.image),
       Mode: s.mode,
       Tasks: `${s.running} of ${s.desired} running`,
+      ...serviceUsage(s),
       "Health check": s.checked ? "yes" : "none: a running process counts as healthy",
       Balancing: s.balancing,
       "Last update": s.update,
@@ -177,7 +184,7 @@ function node(n) {
       Role: role(n), Availability: n.availability, Since: date(n.since), Address: mono(n.addr),
       "Data path": n.vtep && mono(`${n.vtep}, MTU ${n.mtu}`), Balancer: n.balancer,
       "Outbound only": n.outboundOnly ? `from ${n.seenFrom || n.addr}` : "", Paths: n.ready ? n.paths?.join(", ") : "",
-      Version: n.version, Kernel: n.kernel,
+      Version: n.version, Kernel: n.kernel, ...nodeUsage(n),
     }),
     n.ready && section("Drift",
       h("p", drift && (drift.error || `${count(drift.repaired, "kernel object")} repaired since the daemon started.`)),

@@ -24,6 +24,13 @@ export function problemList(limit) {
     limited("problems", list, limit, (shown) => h("ul", shown.map(item))));
 }
 
+// expiryNotes shows the certificates that end soon. A browser gives no reason when its own has expired.
+export function expiryNotes() {
+  const list = findings().filter((f) => !f.wrong && ["admin-cert", "root-ca"].includes(f.check));
+  return list.length > 0 && h("section.banner.warning", { key: "expiry", id: "expiry" },
+    limited("expiry", list, 2, (shown) => shown.map((f) => [h("h3.note", "Note: ", f.check), text(f)])));
+}
+
 // findingsOf shows the faults and notes of an object. Without a fault, it also shows the message of its status.
 export function findingsOf(o) {
   const own = findings().filter((f) => f.about === o.kind && f.object === o.id);

@@ -32,9 +32,10 @@ export const setting = (name) => new URLSearchParams(location.search).get(name);
 
 // events returns the events of the cluster and the drift of the nodes, newest first.
 export const events = () => cached("events and drift", () => {
-  const drift = all("drift").flatMap((d) => d.events.map((e, i) => (
-    { ...e, id: `${d.id}-${i}`, kind: "node", object: d.id, name: get("node", d.id).name, action: "drift" }
-  )));
+  const drift = all("drift").flatMap((d) => d.events.map((e, i) => ({
+    ...e, id: `${d.id}-${i}`, kind: "node", object: d.id, name: get("node", d.id).name,
+    level: "warning", verb: "repaired drift",
+  })));
   return [...all("event"), ...drift].sort((a, b) => b.at - a.at || b.revision - a.revision);
 });
 

@@ -1,13 +1,14 @@
 // The overview: problems, totals, services, nodes, networks, volumes and events.
 
 import { h } from "./dom.js";
-import { problemList } from "./findings.js";
+import { expiryNotes, problemList } from "./findings.js";
 import { map } from "./map.js";
 import { all, events, get, outage, setting, tasksOf } from "./model.js";
 import {
   badge, blocks, card, count, empty, eventList, href, limited, link, meter, mono, number, onMap, portText, role,
   severity, spaced, sum, table, worstFirst,
 } from "./parts.js";
+import { nodeGauges, serviceUsage } from "./usage.js";
 import { volumeCard } from "./volumes.js";
 
 const namedTasksUpTo = 100; // more tasks are drawn as squares
@@ -23,6 +24,7 @@ export function overview(query) {
   return [
     banner,
     problemList(5),
+    expiryNotes(),
     totals(),
     h("div.columns",
       h("div.stack", services(search), addresses(search), nodes(search), networks(search), volumeCard(search)),
@@ -53,11 +55,10 @@ function listCard(title, kind, found, limit, show) {
     found.length > 0 ? limited(kind, worstFirst(found), limit, show) : empty(none));
 }
 
-// eventCard shows only the last event of each task, because a start has six. The details of the task have all.
+// eventCard folds each series of tasks, so that a crash loop hides nothing. A search and the details have all events.
 function eventCard(search) {
-  const seen = new Set();
-  const last = events().filter((e) => e.kind !== "task" || !seen.has(e.object) && seen.add(e.object));
-  return card("Events", "", eventList("events", last.filter((e) => search.has(e.kind, e.name, e.action, e.detail))));
+  const shown = (e) => (search.words.length > 0 ? search.has(e.kind, e.name, e.verb, e.detail) : !e.folded);
+  return card("Events", "", eventList("events", events().filter(shown)));
 }
 
 function totals() {
@@ -104,6 +105,7 @@ function services(search) {
     "Published ports": (s) => s.ports.length > 0 && spaced(s.ports.map(port)),
     Networks: (s) => s.networks.length > 0 && spaced(networksOf(s).map(link)),
     ...(found.some((s) => s.image) && { Image: (s) => s.image && mono(s.image) }),
+    ...(!get("usage", "self")?.missing && { CPU: (s) => serviceUsage(s).CPU, Memory: (s) => serviceUsage(s).Memory }),
   }));
 }
 
@@ -120,7 +122,7 @@ function addresses(search) {
 function nodes(search) {
   const tasks = new Map();
   for (const n of all("node")) {
-    const whole = search.matches(n, n.addr, n.role, role(n));
+    const whole = search.matches(n, n.addr, n.role, role(n), n.conditions?.map((c) => c.part));
     const found = tasksOf(n).filter((t) => (whole ? !t.ended : search.task(t)));
     if (whole || found.length > 0) tasks.set(n, found);
   }
@@ -134,7 +136,9 @@ function nodes(search) {
     return h(`li.node.${n.level}`, { key: n.id },
       h("header", link(n), badge(n)),
       h("p.dim", role(n), " · ", n.addr, repaired > 0 && ` · drift ${number(repaired)}`),
-      h("div.tasks",
+      n.conditions?.slice(0, 4).map((c) => h("p.condition.failed", h("b.note", c.part, ": "), c.why)),
+      nodeGauges(n),
+      h("div.tasks", { key: "tasks" },
         worstFirst(list).slice(0, tasksPerNode).map(task),
         list.length > tasksPerNode && h("a", { href: href(n) }, `+${number(list.length - tasksPerNode)}`),
         list.length === 0 && h("span.dim", "no tasks")));

@@ -10,6 +10,12 @@ export const date = (ms) => ms > 0 && new Date(ms).toLocaleString();
 export const sum = (list, of) => list.reduce((total, x) => total + of(x), 0);
 export const hostPort = (host, port) => (!port ? host : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
 
+export function size(bytes) {
+  const rounded = Number(bytes.toPrecision(3));
+  const power = Math.floor((String(rounded).length - 1) / 3);
+  return `${rounded / 1000 ** power} ${["B", "kB", "MB", "GB", "TB", "PB", "EB"][power]}`;
+}
+
 export const href = (o) => `#${o.kind}/${o.id}`;
 export const link = (o) => o && h("a", { key: o.id, href: href(o) }, o.name);
 export const badge = (o) => h(`span.badge.${o.level}`, o.state);
@@ -78,32 +84,19 @@ export function limited(name, list, initial, show) {
   ];
 }
 
-const verbs = { create: "created", update: "changed", remove: "removed", drift: "repaired drift" };
-
-// describe returns the words for an event. The state of a task or a node says more than "changed".
-function describe(e, object) {
-  const verb = verbs[e.action] ?? e.action;
-  if (e.action === "drift") return { level: "warning", verb, detail: e.detail };
-  if (e.action === "remove") return { level: "idle", verb };
-  const [, rest, state] = e.detail.match(/^(.*)\bstate=(\w+)$/) ?? [];
-  const level = ["failed", "rejected", "orphaned", "down"].includes(state) ? "failed" : "idle";
-  if (e.kind !== "task") return state && state !== "ready" ? { level, verb: state } : { level, verb, detail: e.detail };
-  const stopping = state === "running" && /desired=(draining|shutdown|remove)/.test(rest);
-  return { level, verb: stopping ? "stopping" : state ?? verb, detail: level === "failed" && object?.message };
+function moment(ms) {
+  const at = new Date(ms);
+  const time = at.toTimeString();
+  return at.toDateString() === new Date().toDateString() ? time.slice(0, 8)
+    : `${at.toDateString().slice(4, 10)} ${time.slice(0, 5)}`;
 }
 
-function event(e) {
-  const at = new Date(e.at);
-  const today = at.toDateString() === new Date().toDateString();
-  const object = get(e.kind, e.object);
-  const { level, verb, detail } = describe(e, object);
-  return h(`li.${level}`, { key: e.id },
-    h("time.mono.dim", { title: at.toString() },
-      today ? at.toTimeString().slice(0, 8) : at.toDateString().slice(4, 10)),
-    h("div",
-      h("span.dim", e.kind, " "), link(object) ?? e.name, " ", h("span.verb", verb),
-      detail && h("div.detail", detail)));
-}
+const event = (e) => h(`li.${e.level}`, { key: e.id },
+  h("time.mono.dim", { title: new Date(e.at).toString() }, moment(e.at)),
+  h("div",
+    h("span.dim", e.kind, " "), e.name && (link(get(e.kind, e.object)) ?? e.name), " ", h("span.verb", e.verb),
+    e.detail && h("div.detail", { title: e.detail }, e.detail),
+    e.since && h("div.detail", `latest of several since ${moment(e.since)}`)));
 
 export const eventList = (name, list) =>
   list.length > 0 ? limited(name, list, 14, (shown) => h("ol.events", shown.map(event))) : empty("No recent events.");

@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { all, changed, get, request, retryAfter } from "./model.js";
-import { badge, card, date, empty, limited, link, number, section, spaced, table } from "./parts.js";
+import { badge, card, date, empty, limited, link, number, section, size, spaced, table } from "./parts.js";
 
 const summary = () => get("volumes", "self") ?? { total: 0 }; // an open page may outlive a downgrade
 
@@ -49,12 +49,6 @@ async function measure() {
   changed();
   measuring = await request("POST", "v1/sizes");
   changed();
-}
-
-function size(bytes) {
-  const rounded = Number(bytes.toPrecision(3));
-  const power = Math.floor((String(rounded).length - 1) / 3);
-  return `${rounded / 1000 ** power} ${["B", "kB", "MB", "GB", "TB", "PB", "EB"][power]}`;
 }
 
 const levels = { current: "good", "per-node": "good", diverged: "warning", missing: "warning" };
