@@ -149,6 +149,8 @@ type Cluster struct {
 	// BudgetFloor is the lower bound of the derived memory budget, in bytes. It covers what the cluster needed when it
 	// reached MemoryLevel, and is 0 until then.
 	BudgetFloor uint64 `json:",omitzero"`
+	// LastBackup is the time at which the last backup was completed. It is zero if none is recorded.
+	LastBackup time.Time `json:",omitzero"`
 }
 
 // Token returns the join token of a role.

@@ -62,6 +62,8 @@ const (
 	// VolumeLevel is the level from which the managers know the nodes' volumes, and notice clones.
 	VolumeLevel = 5
 
+	// BackupLevel is the level of Cluster.LastBackup.
+	BackupLevel = 6
 	// CompatibleLevel is the level from which a 64-bit node also runs 32-bit images.
 	CompatibleLevel = 6
 	// DecisionLevel is the level from which only a recorded decision changes the current copy of a volume.

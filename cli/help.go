@@ -52,8 +52,12 @@ Running tasks and published ports are not interrupted. Former managers that come
 it on any manager while the cluster is running. Anyone who has the file can join the cluster and read
 its traffic: encrypt it with a passphrase. If FILE is -, the backup goes to standard output.
 
+With --keep, FILE is a directory. The command adds a file named after the cluster and the time, and then
+deletes the cluster's oldest backups there. The packages' swarmnet-backup.timer can run it every day.
+
 Docker has no such command.`,
 		example: `  swarmnet cluster backup cluster.backup
+  swarmnet cluster backup --keep 14 backups
   swarmnet cluster backup --passphrase-file secret sealed.backup`,
 	},
 	"cluster restore": {

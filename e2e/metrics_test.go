@@ -88,6 +88,7 @@ func TestE2EMetrics(t *testing.T) {
 	c.createWeb()
 	c.must("n1", "service", "update", "--affinity", "client-ip", "web")
 	c.must("n1", "address", "create", "--ip", front4.String(), "front")
+	c.must("n1", "cluster", "backup", "/run/cluster.backup")
 	c.must("n1", "service", "create", "-d", "--name", "late", "--constraint", "node.labels.a==b", "--", "true")
 	c.must("n1", "network", "create", "own")
 	c.must("n1", "cluster", "admin-cert", "-o", t.TempDir()+"/admin")

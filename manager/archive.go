@@ -2,6 +2,7 @@ package manager
 
 import (
 	"bufio"
+	"context"
 	"time"
 
 	"google.golang.org/grpc"
@@ -10,7 +11,10 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // archiveServer returns the whole state for a backup.
@@ -52,6 +56,18 @@ func (s archiveServer) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingSe
 		return err
 	}
 	return w.Flush()
+}
+
+// RecordBackup is a call of its own, because only the client knows whether it has stored the backup.
+func (s archiveServer) RecordBackup(ctx context.Context, _ *pb.RecordBackupRequest) (*pb.RecordBackupResponse, error) {
+	if s.m.View().Level() < swarmnet.BackupLevel {
+		return &pb.RecordBackupResponse{}, nil
+	}
+	results, err := s.m.Propose(ctx, rpcauth.Peer(ctx).Actor(), state.RecordBackup{})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.RecordBackupResponse{}, controlapi.Rejection(results[0])
 }
 
 type chunkWriter struct {

@@ -73,6 +73,9 @@ func (m *Manager) Collect(s *metrics.Scrape) {
 			s.Add(metrics.ClusterMemoryNeed, float64(memory.Need))
 			s.Add(metrics.ClusterMemoryBudget, float64(memory.Budget))
 		}
+		if cluster, _ := v.Cluster(); !cluster.LastBackup.IsZero() {
+			s.Add(metrics.ClusterLastBackup, float64(cluster.LastBackup.Unix()))
+		}
 		m.collectFaults(s)
 	}
 }

@@ -14,9 +14,9 @@ booted() {
   live && [ -d /run/systemd/system ]
 }
 
-# autostart enables or disables the start at boot. It needs no running systemd.
+# autostart enables or disables the start of a unit at boot. It needs no running systemd.
 autostart() {
   if command -v systemctl >/dev/null; then
-    systemctl --quiet --root="${DPKG_ROOT:-/}" "$1" swarmnet.service || true # the unit may be masked
+    systemctl --quiet --root="${DPKG_ROOT:-/}" "$1" "$2" || true # the unit may be masked
   fi
 }

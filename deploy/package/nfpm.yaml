@@ -20,6 +20,8 @@ contents:
   - {src: /usr/bin/swarmnet, dst: /usr/libexec/netavark/swarmnet-netavark, type: symlink}
   - {src: swarmnet.service, dst: /usr/lib/systemd/system/swarmnet.service}
   - {src: swarmnet-shutdown.service, dst: /usr/lib/systemd/system/swarmnet-shutdown.service}
+  - {src: swarmnet-backup.service, dst: /usr/lib/systemd/system/swarmnet-backup.service}
+  - {src: swarmnet-backup.timer, dst: /usr/lib/systemd/system/swarmnet-backup.timer}
   - {dst: /usr/lib/systemd/system/mount.d, type: dir}
   - {src: swarmnet-mounts.conf, dst: /usr/lib/systemd/system/mount.d/swarmnet-mounts.conf}
   - {dst: /etc/swarmnet, type: dir}

@@ -5,7 +5,7 @@ configure: | 1:*) action=restart ;;
 configure:* | [2-9]:*) if [ -e "$removed" ]; then action=restart; else action=try-restart; fi ;;
 *) exit 0 ;;
 esac
-[ $action = try-restart ] || autostart enable
+[ $action = try-restart ] || autostart enable swarmnet.service
 rm -f "$removed"
 booted || exit 0
 

@@ -163,6 +163,13 @@ groups:
         annotations:
           summary: "The memory budget of {{ $labels.job }} is nearly used up."
           description: "At the limit, new services and replicas are refused. swarmnet doctor names the largest service."
+      - alert: SwarmnetBackupOld
+        expr: time() - max by (job) (swarmnet_cluster_last_backup_timestamp_seconds) > 2 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of {{ $labels.job }} is more than 2 days old."
+          description: "See journalctl -u swarmnet-backup on the managers, or run swarmnet cluster backup."
       - alert: SwarmnetLeaderFlapping
         expr: max by (job) (round(increase(swarmnet_raft_leader_changes_total[15m]))) > 3
         labels: {severity: warning}

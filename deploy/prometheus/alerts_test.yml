@@ -194,6 +194,14 @@ tests:
         exp_samples: [{labels: '{alertname="SwarmnetMemoryBudgetNearlyFull",job="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'swarmnet_cluster_last_backup_timestamp_seconds{job="bad"}', values: -172800x30}
+      - {series: 'swarmnet_cluster_last_backup_timestamp_seconds{job="good"}', values: -86400x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="SwarmnetBackupOld",job="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'swarmnet_raft_leader_changes_total{job="bad"}', values: 0+1x30}
       - {series: 'swarmnet_raft_leader_changes_total{job="good"}', values: 1x15 4x15}
     promql_expr_test:

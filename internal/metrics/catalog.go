@@ -60,6 +60,7 @@ const (
 	AdminCertificateExpiry
 	AdminCertificateStart
 	NetworkAddresses
+	ClusterLastBackup
 	ClusterMemoryNeed
 	ClusterMemoryBudget
 
@@ -180,6 +181,8 @@ var Catalog = [...]Description{
 		"Time at which that admin certificate was issued."},
 	NetworkAddresses: {"swarmnet_network_addresses", "gauge", "network state",
 		"Addresses for automatic allocation in the subnets of a network's fuller family: free or used."},
+	ClusterLastBackup: {"swarmnet_cluster_last_backup_timestamp_seconds", "gauge", "",
+		"Time at which the last backup was completed. Absent if none is recorded."},
 	ClusterMemoryNeed: {"swarmnet_cluster_memory_need_bytes", "gauge", "",
 		"Memory that the cluster's objects may come to need on each manager."},
 	ClusterMemoryBudget: {"swarmnet_cluster_memory_budget_bytes", "gauge", "",

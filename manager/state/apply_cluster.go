@@ -46,6 +46,13 @@ func (c UpdateCluster) apply(x *tx) *Rejection {
 	return nil
 }
 
+func (RecordBackup) apply(x *tx) *Rejection {
+	v := x.s.cluster.v
+	v.LastBackup = x.m.At
+	put(x, v)
+	return nil
+}
+
 func (c SetBudgetFloor) apply(x *tx) *Rejection {
 	if v := x.s.cluster.v; v.BudgetFloor == 0 {
 		v.BudgetFloor = c.Bytes

@@ -54,6 +54,7 @@ func (x *tx) followClock(step time.Duration) {
 	x.begun = false
 	c := &clockStep{from: x.m.At.Add(-step), to: x.m.At}
 	moveAll(x, c, &x.s.clusters, func(v *swarmnet.Cluster) {
+		c.move(&v.LastBackup, false)
 		if v.Recovery != nil { // fences count from it even after it has passed
 			v.Recovery = new(*v.Recovery)
 			c.move(&v.Recovery.Due, true)

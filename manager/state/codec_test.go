@@ -53,6 +53,7 @@ func everyCommand() []Command {
 		SetGossipKeys{[]swarmnet.GossipKey{{ID: 1, Key: bytes.Repeat([]byte{7}, 32)}}},
 		RaiseLevel{2},
 		SetBudgetFloor{1 << 30},
+		RecordBackup{},
 		CreateNode{swarmnet.Node{ID: node, Spec: swarmnet.NodeSpec{Name: "n", Role: swarmnet.RoleManager}}},
 		UpdateNode{node, swarmnet.NodeSpec{Labels: map[string]string{"a": "b"}, Availability: swarmnet.AvailabilityDrain}, 7},
 		SetNodeRole{node, swarmnet.RoleManager},

@@ -40,6 +40,8 @@ type (
 	RaiseLevel struct{ Level uint32 }
 	// SetBudgetFloor records Cluster.BudgetFloor, unless the cluster has one.
 	SetBudgetFloor struct{ Bytes uint64 }
+	// RecordBackup sets Cluster.LastBackup to the time of its entry.
+	RecordBackup struct{}
 )
 
 // The root certificate.

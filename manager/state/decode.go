@@ -103,6 +103,8 @@ func (d *decoding) command(m *pb.Command) Command {
 		return SetGossipKeys{d.cluster(&pb.Cluster{GossipKeys: c.SetGossipKeys.GetKeys()}).GossipKeys}
 	case *pb.Command_RaiseLevel:
 		return got[Command](d)(RaiseLevel{c.RaiseLevel}, knownLevel(c.RaiseLevel))
+	case *pb.Command_RecordBackup:
+		return RecordBackup{}
 	case *pb.Command_SetBudgetFloor:
 		return SetBudgetFloor{c.SetBudgetFloor}
 	case *pb.Command_CreateNode:

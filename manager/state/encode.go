@@ -109,6 +109,8 @@ func encodeCommand(c Command) (*pb.Command, error) {
 		m.Command = &pb.Command_SetGossipKeys{SetGossipKeys: &pb.SetGossipKeys{Keys: wire.ClusterToProto(swarmnet.Cluster{GossipKeys: c.Keys}).GetGossipKeys()}}
 	case RaiseLevel:
 		m.Command = &pb.Command_RaiseLevel{RaiseLevel: c.Level}
+	case RecordBackup:
+		m.Command = &pb.Command_RecordBackup{RecordBackup: true}
 	case SetBudgetFloor:
 		m.Command = &pb.Command_SetBudgetFloor{SetBudgetFloor: c.Bytes}
 	case CreateNode:

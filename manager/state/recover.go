@@ -126,6 +126,7 @@ func (x *tx) separate(fresh swarmnet.Cluster, self swarmnet.NodeID) {
 	remove[swarmnet.Cluster](x, c.ID)
 	c.ID, c.CA, c.Tokens, c.GossipKeys = fresh.ID, fresh.CA, fresh.Tokens, fresh.GossipKeys
 	c.LimitedTokens, c.Recovery = nil, nil
+	c.LastBackup = time.Time{}
 	put(x, c)
 }
 

@@ -91,7 +91,7 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 		GossipKeys: each(c.GossipKeys, gossipKeyTo),
 		Ca:         CAToProto(c.CA),
 		Epoch:      c.Epoch, FeatureLevel: c.FeatureLevel, SpecUpdated: c.SpecUpdated,
-		Recovery: recoveryTo(c.Recovery), BudgetFloor: c.BudgetFloor,
+		Recovery: recoveryTo(c.Recovery), BudgetFloor: c.BudgetFloor, LastBackup: timeTo(c.LastBackup),
 	}
 }
 
@@ -119,6 +119,7 @@ func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
 		CA:         CAFromProto(m.GetCa()),
 		Epoch:      m.GetEpoch(), FeatureLevel: m.GetFeatureLevel(), SpecUpdated: m.GetSpecUpdated(),
 		Recovery: d.recovery(m.GetRecovery()), BudgetFloor: m.GetBudgetFloor(),
+		LastBackup: d.time("last_backup", m.GetLastBackup()),
 	}
 }
 

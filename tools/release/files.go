@@ -33,6 +33,7 @@ func readFiles(stage, arch string) (files, error) {
 	})
 	return f, errors.Join(err, f.add(filepath.Join(stage, arch), program), f.add(".", "LICENSE"),
 		f.add("deploy", "swarmnet.service", "swarmnet-shutdown.service", "swarmnet-mounts.conf"),
+		f.add("deploy", "swarmnet-backup.service", "swarmnet-backup.timer"),
 		f.add("deploy", "prometheus/alerts.yml", "prometheus/prometheus.yml", "grafana/swarmnet.json"))
 }
 

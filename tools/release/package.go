@@ -36,7 +36,7 @@ func (b build) pack(w io.Writer, format string, packager nfpm.Packager) error {
 	defer os.RemoveAll(dir)
 
 	f := maps.Clone(b.files)
-	for _, unit := range []string{"swarmnet.service", "swarmnet-shutdown.service"} {
+	for _, unit := range []string{"swarmnet.service", "swarmnet-shutdown.service", "swarmnet-backup.service"} {
 		f[unit] = bytes.ReplaceAll(f[unit], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
 	}
 	if err := f.add(packageDir, "common.sh"); err != nil {

@@ -121,6 +121,7 @@ type Command struct {
 	//	*Command_UseToken
 	//	*Command_RaiseLevel
 	//	*Command_SetBudgetFloor
+	//	*Command_RecordBackup
 	//	*Command_UpdateClusterVersion
 	//	*Command_SetUnlockKey
 	//	*Command_CreateNode
@@ -315,6 +316,15 @@ func (x *Command) GetSetBudgetFloor() uint64 {
 		}
 	}
 	return 0
+}
+
+func (x *Command) GetRecordBackup() bool {
+	if x != nil {
+		if x, ok := x.Command.(*Command_RecordBackup); ok {
+			return x.RecordBackup
+		}
+	}
+	return false
 }
 
 func (x *Command) GetUpdateClusterVersion() *UpdateCluster {
@@ -940,6 +950,10 @@ type Command_SetBudgetFloor struct {
 	SetBudgetFloor uint64 `protobuf:"varint,150,opt,name=set_budget_floor,json=setBudgetFloor,proto3,oneof"`
 }
 
+type Command_RecordBackup struct {
+	RecordBackup bool `protobuf:"varint,175,opt,name=record_backup,json=recordBackup,proto3,oneof"`
+}
+
 type Command_UpdateClusterVersion struct {
 	// update_cluster with a check of the version.
 	UpdateClusterVersion *UpdateCluster `protobuf:"bytes,6,opt,name=update_cluster_version,json=updateClusterVersion,proto3,oneof"`
@@ -1219,6 +1233,8 @@ func (*Command_UseToken) isCommand_Command() {}
 func (*Command_RaiseLevel) isCommand_Command() {}
 
 func (*Command_SetBudgetFloor) isCommand_Command() {}
+
+func (*Command_RecordBackup) isCommand_Command() {}
 
 func (*Command_UpdateClusterVersion) isCommand_Command() {}
 
@@ -5038,7 +5054,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
 	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\x12'\n" +
 	"\n" +
-	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\x87%\n" +
+	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\xb5%\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -5051,7 +5067,8 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\tuse_token\x18S \x01(\v2\x15.swarmnet.v1.UseTokenB\x04\x90\xb5\x18\x03H\x00R\buseToken\x12'\n" +
 	"\vraise_level\x18\x05 \x01(\rB\x04\x90\xb5\x18\x01H\x00R\n" +
 	"raiseLevel\x121\n" +
-	"\x10set_budget_floor\x18\x96\x01 \x01(\x04B\x04\x90\xb5\x18\x05H\x00R\x0esetBudgetFloor\x12X\n" +
+	"\x10set_budget_floor\x18\x96\x01 \x01(\x04B\x04\x90\xb5\x18\x05H\x00R\x0esetBudgetFloor\x12,\n" +
+	"\rrecord_backup\x18\xaf\x01 \x01(\bB\x04\x90\xb5\x18\x06H\x00R\frecordBackup\x12X\n" +
 	"\x16update_cluster_version\x18\x06 \x01(\v2\x1a.swarmnet.v1.UpdateClusterB\x04\x90\xb5\x18\x02H\x00R\x14updateClusterVersion\x120\n" +
 	"\x0eset_unlock_key\x18Z \x01(\tB\b\x90\xb5\x18\x03ص\x18\x01H\x00R\fsetUnlockKey\x124\n" +
 	"\vcreate_node\x18\n" +
@@ -5655,6 +5672,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_UseToken)(nil),
 		(*Command_RaiseLevel)(nil),
 		(*Command_SetBudgetFloor)(nil),
+		(*Command_RecordBackup)(nil),
 		(*Command_UpdateClusterVersion)(nil),
 		(*Command_SetUnlockKey)(nil),
 		(*Command_CreateNode)(nil),

@@ -7189,7 +7189,9 @@ type Cluster struct {
 	// Last restore or forced new cluster. Absent: there was none at feature level 4 or above.
 	Recovery *RecoveryState `protobuf:"bytes,50,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	// Lower bound of the default memory budget, in bytes. It covers what the cluster needed at its upgrade.
-	BudgetFloor   uint64 `protobuf:"varint,60,opt,name=budget_floor,json=budgetFloor,proto3" json:"budget_floor,omitempty"`
+	BudgetFloor uint64 `protobuf:"varint,60,opt,name=budget_floor,json=budgetFloor,proto3" json:"budget_floor,omitempty"`
+	// Time at which the last backup was completed. Absent: none is recorded.
+	LastBackup    *timestamppb.Timestamp `protobuf:"bytes,61,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7334,6 +7336,13 @@ func (x *Cluster) GetBudgetFloor() uint64 {
 		return x.BudgetFloor
 	}
 	return 0
+}
+
+func (x *Cluster) GetLastBackup() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastBackup
+	}
+	return nil
 }
 
 // RecoveryState describes the last recovery of a cluster. After it, each node reports the addresses that it knows.
@@ -9376,7 +9385,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"FormerRoot\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x14\n" +
-	"\x05cross\x18\x02 \x01(\fR\x05cross\"\x88\x06\n" +
+	"\x05cross\x18\x02 \x01(\fR\x05cross\"\xcb\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -9395,7 +9404,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"unlockKeys\x12:\n" +
 	"\x16unlisted_certs_revoked\x18( \x01(\bB\x04\x90\xb5\x18\x03R\x14unlistedCertsRevoked\x12<\n" +
 	"\brecovery\x182 \x01(\v2\x1a.swarmnet.v1.RecoveryStateB\x04\x90\xb5\x18\x04R\brecovery\x12'\n" +
-	"\fbudget_floor\x18< \x01(\x04B\x04\x90\xb5\x18\x05R\vbudgetFloor\"\xbf\x01\n" +
+	"\fbudget_floor\x18< \x01(\x04B\x04\x90\xb5\x18\x05R\vbudgetFloor\x12A\n" +
+	"\vlast_backup\x18= \x01(\v2\x1a.google.protobuf.TimestampB\x04\x90\xb5\x18\x06R\n" +
+	"lastBackup\"\xbf\x01\n" +
 	"\rRecoveryState\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12,\n" +
 	"\x03due\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x14\n" +
@@ -9943,47 +9954,48 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	78,  // 152: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
 	80,  // 153: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	83,  // 154: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	112, // 155: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	84,  // 156: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	79,  // 157: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	113, // 158: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	35,  // 159: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	98,  // 160: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 161: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	88,  // 162: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	111, // 163: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 164: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	87,  // 165: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	89,  // 166: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	90,  // 167: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	112, // 168: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	112, // 169: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	59,  // 170: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 171: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	39,  // 172: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	38,  // 173: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 174: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	91,  // 175: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	36,  // 176: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	38,  // 177: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 178: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	70,  // 179: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	112, // 180: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	112, // 181: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	94,  // 182: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	93,  // 183: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	112, // 184: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	112, // 185: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	95,  // 186: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	38,  // 187: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	97,  // 188: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	30,  // 189: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	113, // 190: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	191, // [191:191] is the sub-list for method output_type
-	191, // [191:191] is the sub-list for method input_type
-	191, // [191:191] is the sub-list for extension type_name
-	191, // [191:191] is the sub-list for extension extendee
-	0,   // [0:191] is the sub-list for field type_name
+	112, // 155: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	112, // 156: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	84,  // 157: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	79,  // 158: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	113, // 159: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	35,  // 160: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	98,  // 161: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 162: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	88,  // 163: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	111, // 164: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 165: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	87,  // 166: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	89,  // 167: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	90,  // 168: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	112, // 169: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	112, // 170: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	59,  // 171: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 172: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	39,  // 173: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	38,  // 174: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 175: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	91,  // 176: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	36,  // 177: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	38,  // 178: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 179: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	70,  // 180: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	112, // 181: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	112, // 182: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	94,  // 183: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	93,  // 184: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	112, // 185: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	112, // 186: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	95,  // 187: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	38,  // 188: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	97,  // 189: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	30,  // 190: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	113, // 191: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	192, // [192:192] is the sub-list for method output_type
+	192, // [192:192] is the sub-list for method input_type
+	192, // [192:192] is the sub-list for extension type_name
+	192, // [192:192] is the sub-list for extension extendee
+	0,   // [0:192] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }

@@ -404,6 +404,78 @@ func (*BackupRequest) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{4}
 }
 
+type RecordBackupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordBackupRequest) Reset() {
+	*x = RecordBackupRequest{}
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordBackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordBackupRequest) ProtoMessage() {}
+
+func (x *RecordBackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordBackupRequest.ProtoReflect.Descriptor instead.
+func (*RecordBackupRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{5}
+}
+
+type RecordBackupResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordBackupResponse) Reset() {
+	*x = RecordBackupResponse{}
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordBackupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordBackupResponse) ProtoMessage() {}
+
+func (x *RecordBackupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordBackupResponse.ProtoReflect.Descriptor instead.
+func (*RecordBackupResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{6}
+}
+
 // BackupChunk has the header or a part of a backup.
 type BackupChunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -417,7 +489,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +501,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +514,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupChunk) GetHeader() *BackupHeader {
@@ -482,7 +554,7 @@ type BackupHeader struct {
 
 func (x *BackupHeader) Reset() {
 	*x = BackupHeader{}
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -494,7 +566,7 @@ func (x *BackupHeader) String() string {
 func (*BackupHeader) ProtoMessage() {}
 
 func (x *BackupHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -507,7 +579,7 @@ func (x *BackupHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupHeader.ProtoReflect.Descriptor instead.
 func (*BackupHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupHeader) GetClusterId() string {
@@ -574,7 +646,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -586,7 +658,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -599,7 +671,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Successor) GetEpoch() uint64 {
@@ -631,7 +703,7 @@ type AnnounceResponse struct {
 
 func (x *AnnounceResponse) Reset() {
 	*x = AnnounceResponse{}
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +715,7 @@ func (x *AnnounceResponse) String() string {
 func (*AnnounceResponse) ProtoMessage() {}
 
 func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_recovery_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_recovery_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +728,7 @@ func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceResponse.ProtoReflect.Descriptor instead.
 func (*AnnounceResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_recovery_proto_rawDescGZIP(), []int{10}
 }
 
 var File_swarmnet_v1_recovery_proto protoreflect.FileDescriptor
@@ -696,7 +768,9 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\x05force\x18\x04 \x01(\bR\x05force\x121\n" +
 	"\x06header\x18\x05 \x01(\v2\x19.swarmnet.v1.BackupHeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18\x06 \x01(\bR\x05trial\"\x0f\n" +
-	"\rBackupRequest\"T\n" +
+	"\rBackupRequest\"\x15\n" +
+	"\x13RecordBackupRequest\"\x16\n" +
+	"\x14RecordBackupResponse\"T\n" +
 	"\vBackupChunk\x121\n" +
 	"\x06header\x18\x01 \x01(\v2\x19.swarmnet.v1.BackupHeaderR\x06header\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\xec\x01\n" +
@@ -717,9 +791,10 @@ const file_swarmnet_v1_recovery_proto_rawDesc = "" +
 	"\x10AnnounceResponse2\xb8\x01\n" +
 	"\bRecovery\x12\\\n" +
 	"\x0fForceNewCluster\x12#.swarmnet.v1.ForceNewClusterRequest\x1a\x1d.swarmnet.v1.RecoveryResponse\"\x05\x8a\xb5\x18\x01\x04\x12N\n" +
-	"\aRestore\x12\x1b.swarmnet.v1.RestoreRequest\x1a\x1d.swarmnet.v1.RecoveryResponse\"\x05\x8a\xb5\x18\x01\x04(\x012R\n" +
+	"\aRestore\x12\x1b.swarmnet.v1.RestoreRequest\x1a\x1d.swarmnet.v1.RecoveryResponse\"\x05\x8a\xb5\x18\x01\x04(\x012\xae\x01\n" +
 	"\aArchive\x12G\n" +
-	"\x06Backup\x12\x1a.swarmnet.v1.BackupRequest\x1a\x18.swarmnet.v1.BackupChunk\"\x05\x8a\xb5\x18\x01\x040\x012V\n" +
+	"\x06Backup\x12\x1a.swarmnet.v1.BackupRequest\x1a\x18.swarmnet.v1.BackupChunk\"\x05\x8a\xb5\x18\x01\x040\x01\x12Z\n" +
+	"\fRecordBackup\x12 .swarmnet.v1.RecordBackupRequest\x1a!.swarmnet.v1.RecordBackupResponse\"\x05\x8a\xb5\x18\x01\x042V\n" +
 	"\n" +
 	"Succession\x12H\n" +
 	"\bAnnounce\x12\x16.swarmnet.v1.Successor\x1a\x1d.swarmnet.v1.AnnounceResponse\"\x05\x8a\xb5\x18\x01\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
@@ -736,38 +811,42 @@ func file_swarmnet_v1_recovery_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_recovery_proto_rawDescData
 }
 
-var file_swarmnet_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_swarmnet_v1_recovery_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_swarmnet_v1_recovery_proto_goTypes = []any{
 	(*ForceNewClusterRequest)(nil), // 0: swarmnet.v1.ForceNewClusterRequest
 	(*RecoveryResponse)(nil),       // 1: swarmnet.v1.RecoveryResponse
 	(*RestoreRequest)(nil),         // 2: swarmnet.v1.RestoreRequest
 	(*RestoreOptions)(nil),         // 3: swarmnet.v1.RestoreOptions
 	(*BackupRequest)(nil),          // 4: swarmnet.v1.BackupRequest
-	(*BackupChunk)(nil),            // 5: swarmnet.v1.BackupChunk
-	(*BackupHeader)(nil),           // 6: swarmnet.v1.BackupHeader
-	(*Successor)(nil),              // 7: swarmnet.v1.Successor
-	(*AnnounceResponse)(nil),       // 8: swarmnet.v1.AnnounceResponse
-	(*timestamppb.Timestamp)(nil),  // 9: google.protobuf.Timestamp
-	(Availability)(0),              // 10: swarmnet.v1.Availability
+	(*RecordBackupRequest)(nil),    // 5: swarmnet.v1.RecordBackupRequest
+	(*RecordBackupResponse)(nil),   // 6: swarmnet.v1.RecordBackupResponse
+	(*BackupChunk)(nil),            // 7: swarmnet.v1.BackupChunk
+	(*BackupHeader)(nil),           // 8: swarmnet.v1.BackupHeader
+	(*Successor)(nil),              // 9: swarmnet.v1.Successor
+	(*AnnounceResponse)(nil),       // 10: swarmnet.v1.AnnounceResponse
+	(*timestamppb.Timestamp)(nil),  // 11: google.protobuf.Timestamp
+	(Availability)(0),              // 12: swarmnet.v1.Availability
 }
 var file_swarmnet_v1_recovery_proto_depIdxs = []int32{
-	9,  // 0: swarmnet.v1.RecoveryResponse.last_change:type_name -> google.protobuf.Timestamp
-	9,  // 1: swarmnet.v1.RecoveryResponse.awaited_until:type_name -> google.protobuf.Timestamp
+	11, // 0: swarmnet.v1.RecoveryResponse.last_change:type_name -> google.protobuf.Timestamp
+	11, // 1: swarmnet.v1.RecoveryResponse.awaited_until:type_name -> google.protobuf.Timestamp
 	3,  // 2: swarmnet.v1.RestoreRequest.options:type_name -> swarmnet.v1.RestoreOptions
-	10, // 3: swarmnet.v1.RestoreOptions.availability:type_name -> swarmnet.v1.Availability
-	6,  // 4: swarmnet.v1.RestoreOptions.header:type_name -> swarmnet.v1.BackupHeader
-	6,  // 5: swarmnet.v1.BackupChunk.header:type_name -> swarmnet.v1.BackupHeader
-	9,  // 6: swarmnet.v1.BackupHeader.created_at:type_name -> google.protobuf.Timestamp
+	12, // 3: swarmnet.v1.RestoreOptions.availability:type_name -> swarmnet.v1.Availability
+	8,  // 4: swarmnet.v1.RestoreOptions.header:type_name -> swarmnet.v1.BackupHeader
+	8,  // 5: swarmnet.v1.BackupChunk.header:type_name -> swarmnet.v1.BackupHeader
+	11, // 6: swarmnet.v1.BackupHeader.created_at:type_name -> google.protobuf.Timestamp
 	0,  // 7: swarmnet.v1.Recovery.ForceNewCluster:input_type -> swarmnet.v1.ForceNewClusterRequest
 	2,  // 8: swarmnet.v1.Recovery.Restore:input_type -> swarmnet.v1.RestoreRequest
 	4,  // 9: swarmnet.v1.Archive.Backup:input_type -> swarmnet.v1.BackupRequest
-	7,  // 10: swarmnet.v1.Succession.Announce:input_type -> swarmnet.v1.Successor
-	1,  // 11: swarmnet.v1.Recovery.ForceNewCluster:output_type -> swarmnet.v1.RecoveryResponse
-	1,  // 12: swarmnet.v1.Recovery.Restore:output_type -> swarmnet.v1.RecoveryResponse
-	5,  // 13: swarmnet.v1.Archive.Backup:output_type -> swarmnet.v1.BackupChunk
-	8,  // 14: swarmnet.v1.Succession.Announce:output_type -> swarmnet.v1.AnnounceResponse
-	11, // [11:15] is the sub-list for method output_type
-	7,  // [7:11] is the sub-list for method input_type
+	5,  // 10: swarmnet.v1.Archive.RecordBackup:input_type -> swarmnet.v1.RecordBackupRequest
+	9,  // 11: swarmnet.v1.Succession.Announce:input_type -> swarmnet.v1.Successor
+	1,  // 12: swarmnet.v1.Recovery.ForceNewCluster:output_type -> swarmnet.v1.RecoveryResponse
+	1,  // 13: swarmnet.v1.Recovery.Restore:output_type -> swarmnet.v1.RecoveryResponse
+	7,  // 14: swarmnet.v1.Archive.Backup:output_type -> swarmnet.v1.BackupChunk
+	6,  // 15: swarmnet.v1.Archive.RecordBackup:output_type -> swarmnet.v1.RecordBackupResponse
+	10, // 16: swarmnet.v1.Succession.Announce:output_type -> swarmnet.v1.AnnounceResponse
+	12, // [12:17] is the sub-list for method output_type
+	7,  // [7:12] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
 	7,  // [7:7] is the sub-list for extension extendee
 	0,  // [0:7] is the sub-list for field type_name
@@ -786,7 +865,7 @@ func file_swarmnet_v1_recovery_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_recovery_proto_rawDesc), len(file_swarmnet_v1_recovery_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -167,7 +167,8 @@ var Recovery_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Archive_Backup_FullMethodName = "/swarmnet.v1.Archive/Backup"
+	Archive_Backup_FullMethodName       = "/swarmnet.v1.Archive/Backup"
+	Archive_RecordBackup_FullMethodName = "/swarmnet.v1.Archive/RecordBackup"
 )
 
 // ArchiveClient is the client API for Archive service.
@@ -179,6 +180,9 @@ type ArchiveClient interface {
 	// Backup returns the whole state of the cluster, including its secret keys. The first response has the header, and
 	// the others have the data. It also works without a quorum.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupChunk], error)
+	// RecordBackup sets Cluster.last_backup to the present time. Call it after a backup has been stored completely. It
+	// needs a quorum, and does nothing below feature level 6.
+	RecordBackup(ctx context.Context, in *RecordBackupRequest, opts ...grpc.CallOption) (*RecordBackupResponse, error)
 }
 
 type archiveClient struct {
@@ -208,6 +212,16 @@ func (c *archiveClient) Backup(ctx context.Context, in *BackupRequest, opts ...g
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Archive_BackupClient = grpc.ServerStreamingClient[BackupChunk]
 
+func (c *archiveClient) RecordBackup(ctx context.Context, in *RecordBackupRequest, opts ...grpc.CallOption) (*RecordBackupResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecordBackupResponse)
+	err := c.cc.Invoke(ctx, Archive_RecordBackup_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ArchiveServer is the server API for Archive service.
 // All implementations must embed UnimplementedArchiveServer
 // for forward compatibility.
@@ -217,6 +231,9 @@ type ArchiveServer interface {
 	// Backup returns the whole state of the cluster, including its secret keys. The first response has the header, and
 	// the others have the data. It also works without a quorum.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupChunk]) error
+	// RecordBackup sets Cluster.last_backup to the present time. Call it after a backup has been stored completely. It
+	// needs a quorum, and does nothing below feature level 6.
+	RecordBackup(context.Context, *RecordBackupRequest) (*RecordBackupResponse, error)
 	mustEmbedUnimplementedArchiveServer()
 }
 
@@ -229,6 +246,9 @@ type UnimplementedArchiveServer struct{}
 
 func (UnimplementedArchiveServer) Backup(*BackupRequest, grpc.ServerStreamingServer[BackupChunk]) error {
 	return status.Error(codes.Unimplemented, "method Backup not implemented")
+}
+func (UnimplementedArchiveServer) RecordBackup(context.Context, *RecordBackupRequest) (*RecordBackupResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecordBackup not implemented")
 }
 func (UnimplementedArchiveServer) mustEmbedUnimplementedArchiveServer() {}
 func (UnimplementedArchiveServer) testEmbeddedByValue()                 {}
@@ -262,13 +282,36 @@ func _Archive_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Archive_BackupServer = grpc.ServerStreamingServer[BackupChunk]
 
+func _Archive_RecordBackup_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecordBackupRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ArchiveServer).RecordBackup(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Archive_RecordBackup_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ArchiveServer).RecordBackup(ctx, req.(*RecordBackupRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Archive_ServiceDesc is the grpc.ServiceDesc for Archive service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Archive_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "swarmnet.v1.Archive",
 	HandlerType: (*ArchiveServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "RecordBackup",
+			Handler:    _Archive_RecordBackup_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Backup",
