@@ -147,6 +147,7 @@ func Run(ctx context.Context, cfg Config) error {
 	g.Go(func() error { return d.followAddresses(ctx) })
 	g.Go(func() error { return d.runDocker(ctx) })
 	g.Go(func() error { return d.sweepImages(ctx) })
+	g.Go(func() error { return d.watchImageDisk(ctx) })
 	g.Go(func() error { return serve(ctx, d.localServer(), l) })
 	d.notifyReady(ctx)
 	return g.Wait()
@@ -165,6 +166,8 @@ type daemon struct {
 	started    time.Time
 	audit      *audit.Log // may be nil
 	sockets    *localSockets
+
+	imageDiskCrowded atomic.Bool // see watchImageDisk
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex

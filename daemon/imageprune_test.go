@@ -13,8 +13,15 @@ func TestLastImageOfARemovedServiceRests(t *testing.T) {
 		free []containerd.Unused
 		due  int
 	}{{free, 0}, {nil, 0}, {free, 0}, {free, 1}} { // it is needed again at the second step
-		if got := resting.due(step.free, now.Add(time.Duration(i)*imageRest)); len(got) != step.due {
+		if got := resting.due(step.free, now.Add(time.Duration(i)*imageRest), false); len(got) != step.due {
 			t.Errorf("step %d: %d are due", i, len(got))
 		}
+	}
+}
+
+func TestCrowdedDiskSparesCopiesOfLoadedImages(t *testing.T) {
+	due := new(restingImages).due([]containerd.Unused{{FromArchive: true}, {}}, time.Now(), true)
+	if len(due) != 1 || due[0].FromArchive {
+		t.Errorf("due: %+v", due)
 	}
 }

@@ -40,6 +40,8 @@ type Unused struct {
 	ByHand, Outdated bool
 	// Superseded means that it was loaded under a tag which has led to two other images since.
 	Superseded bool
+	// FromArchive means that it was loaded on this node or another, so that no registry may have it.
+	FromArchive bool
 
 	stored *stored
 }
@@ -57,7 +59,7 @@ func (e *Engine) UnusedImages(ctx context.Context) (out []Unused, err error) {
 			if users[s.ref.Digest] == "" {
 				out = append(out, Unused{
 					Image: c.describe(ctx, s), ByHand: s.byHand(), Outdated: slices.ContainsFunc(all, later),
-					Superseded: s.superseded(all), stored: s,
+					Superseded: s.superseded(all), FromArchive: slices.ContainsFunc(s.records, fromArchive), stored: s,
 				})
 			}
 		}

@@ -1,0 +1,44 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/swarmnet/swarmnet/internal/diskspace"
+	"github.com/swarmnet/swarmnet/internal/pulse"
+	"github.com/swarmnet/swarmnet/internal/wake"
+)
+
+const (
+	// imageDiskEvery is the interval at which the disk with the images is measured.
+	imageDiskEvery = 4 * time.Second
+	// crowdedSweepEvery is the interval of sweepImages while that disk is crowded.
+	crowdedSweepEvery = time.Minute
+)
+
+// watchImageDisk wakes sweepImages while the disk with the images is crowded, until ctx ends.
+func (d *daemon) watchImageDisk(ctx context.Context) error {
+	var dir string
+	var swept time.Time
+	for wake.Sleep(ctx, pulse.In(imageDiskEvery)) {
+		if d.containers.Version() == "" {
+			dir = "" // the next containerd may have another
+			continue
+		}
+		if dir == "" {
+			told, err := d.containers.ContentDir(ctx)
+			if err != nil {
+				continue
+			}
+			dir = cmp.Or(told, d.cfg.DataDir)
+		}
+		disk, _ := diskspace.Of(dir) // an unknown size is no limit
+		was := d.imageDiskCrowded.Swap(disk.Crowded())
+		if disk.Crowded() && (!was || time.Since(swept) > crowdedSweepEvery) {
+			swept = time.Now()
+			wake.Up(d.imageCame)
+		}
+	}
+	return nil
+}
