@@ -138,7 +138,10 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Prober: p.paths, Gossip: p.gossip, Assigned: a.Assigned, OwnMTU: a.ownMTU, Changed: a.wakePlan,
 		MTUChanged: a.pathMTUChanged, Logger: cfg.Logger,
 	})
-	a.taskLog = tasklog.Open(cfg.taskLogDir(), a.tell, cfg.Logger)
+	a.taskLog = tasklog.Open(tasklog.Config{
+		Dir: cfg.recordsDir(), Key: cfg.DataKey, OldDir: cfg.taskLogDir(), Held: a.hasWorkload, Tell: a.tell,
+		Logger: cfg.Logger,
+	})
 	a.volumes = newVolumes(a)
 	a.runners = runner.New(runner.Config{
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
@@ -211,7 +214,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() error { return a.plan(ctx) })
+	g.Go(func() error { return a.trimLogs(ctx) })
 	err := g.Wait()
+	awaitDisk(a.taskLog.Flush)
 	if e, ok := a.parts.executor.(interface{ Close() }); ok {
 		e.Close()
 	}

@@ -113,6 +113,7 @@ func (c Config) endedDir() string        { return filepath.Join(c.RunDir, "ended
 func (c Config) tunnelKeyFile() string   { return filepath.Join(c.DataDir, "wireguard.key") }
 func (c Config) cryptFile() string       { return filepath.Join(c.netnsDir(), kernel.CryptName) }
 func (c Config) taskLogDir() string      { return filepath.Join(c.RunDir, "ended-tasks") }
+func (c Config) recordsDir() string      { return filepath.Join(c.DataDir, "tasks") }
 func (c Config) tasksDir() string        { return filepath.Join(c.RunDir, "tasks") }
 func (c Config) netnsDir() string        { return filepath.Join(c.RunDir, "netns") }
 func (c Config) journalFile() string     { return filepath.Join(c.RunDir, "assignments.journal") }

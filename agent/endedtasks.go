@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -34,7 +35,7 @@ func (a *Agent) observed(t swarmnet.Task, w executor.Status) {
 	})
 }
 
-// followHistory forgets the ended tasks that the managers have deleted, until ctx ends.
+// followHistory deletes the records and logs of ended tasks that the managers have deleted, until ctx ends.
 func (a *Agent) followHistory(ctx context.Context) error {
 	var ended []string
 	var asked time.Time
@@ -45,13 +46,20 @@ func (a *Agent) followHistory(ctx context.Context) error {
 			asked, tasks = time.Now(), now
 			deleted, _ := a.session.DeletedTasks(ctx, ended) // older managers cannot tell
 			for _, id := range deleted {
-				a.taskLog.Forget(swarmnet.TaskID(id))
+				if slices.Contains(ended, id) && a.taskLog.Forget(swarmnet.TaskID(id)) {
+					a.removeLog(swarmnet.TaskID(id))
+				}
 			}
 		}
 		ended = nil
 		for _, r := range a.taskLog.All() {
 			if r.Retired {
 				ended = append(ended, string(r.ID))
+			}
+		}
+		for _, id := range a.leftLogs() {
+			if _, recorded := a.taskLog.Get(id); !recorded {
+				ended = append(ended, string(id))
 			}
 		}
 	}

@@ -59,6 +59,9 @@ func (n node) Released(id swarmnet.TaskID) error {
 func (n node) Removed(ctx context.Context, id swarmnet.TaskID) {
 	a := n.a
 	defer a.wakePlan() // the task may have been assigned again meanwhile
+	if r, _ := a.taskLog.Get(id); r.Deleted {
+		a.removeLog(id)
+	}
 	a.taskLog.Retire(id)
 	if a.cfg.Local == nil {
 		return
@@ -70,6 +73,9 @@ func (n node) Removed(ctx context.Context, id swarmnet.TaskID) {
 		if err := a.session.Detach(ctx, id, ""); err != nil { // releaseOrphans tries again
 			a.cfg.Logger.Warn("the managers still hold addresses of a sandbox", "sandbox", swarmnet.ShortID(id), "err", err)
 		}
+	}
+	if sb.Removing {
+		a.removeLog(id)
 	}
 	if sb.Removing && (sb.RemoveVolumes || sb.Spec.AutoRemove) && a.cfg.RemoveVolumes != nil {
 		if err := a.cfg.RemoveVolumes(ctx, sb); err != nil {

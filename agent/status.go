@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,11 +36,19 @@ func (a *Agent) Status() Status {
 
 // Logs passes the output of a task of this node to sink. task is its id, its name, or a unique prefix of either.
 func (a *Agent) Logs(ctx context.Context, task string, q executor.LogQuery, sink func(executor.Line) error) error {
-	id, err := a.find(task)
-	if err != nil {
-		return err
+	id := swarmnet.TaskID(task)
+	_, assigned := a.Assigned().Tasks[id]
+	var err error
+	if !assigned && !a.isOwn(id) { // these may have a log from before the boot
+		id, err = a.find(task)
 	}
-	return a.parts.executor.Logs(ctx, id, q, sink)
+	if err == nil {
+		err = a.parts.executor.Logs(ctx, id, q, sink)
+	}
+	if errors.Is(err, executor.ErrUnknownTask) { // it has no output
+		return nil
+	}
+	return err
 }
 
 func (a *Agent) find(ref string) (swarmnet.TaskID, error) {

@@ -36,6 +36,7 @@ type daemonFlags struct {
 	workloads                   workloadDefaults
 	dns                         []string
 	config, logLevel, logFormat string
+	taskLogBudget               string
 	pathsOnly                   bool // read only the directories and the socket from the file
 }
 
@@ -53,6 +54,10 @@ func (a *app) daemonCmd() *cobra.Command {
 		os.Unsetenv("NOTIFY_SOCKET") // plugins and tools must not inherit it
 		if f.c.DNS, err = parse.Addrs("dns", f.dns); err != nil {
 			return usageError{err}
+		}
+		f.c.TaskLogBudget, err = parseLogBudget(f.taskLogBudget)
+		if err != nil {
+			return err
 		}
 		if err := f.workloads.apply(&f.c); err != nil {
 			return usageError{err}
@@ -117,9 +122,25 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.Hostname, "hostname", "", "name of this node (default: the host's)")
 	fl.IntVar(&f.c.MaxFeatureLevel, "max-feature-level", version.FeatureLevel, "highest feature level that this manager allows; a lower one keeps a downgrade possible")
 	f.workloads.add(fl)
+	fl.StringVar(&f.taskLogBudget, "task-log-budget", "auto",
+		"disk space for the logs of all tasks and containers, such as 10g; auto: a tenth of the disk, at most 4g")
+	fl.StringVar(&f.c.TaskLogJournald, "task-log-journald", "off",
+		"on or off: copy the output of new tasks and containers to journald")
 	fl.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	fl.StringVar(&f.logFormat, "log-format", "text", "text or json")
 	return cmd
+}
+
+// parseLogBudget returns bytes, or 0 for auto.
+func parseLogBudget(s string) (int64, error) {
+	if s == "auto" {
+		return 0, nil
+	}
+	size, err := parse.Bytes(s)
+	if err != nil || size < 4<<20 {
+		return 0, usagef("--task-log-budget %q: expected auto, or a size of at least 4m", s)
+	}
+	return int64(size), nil
 }
 
 func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {

@@ -24,6 +24,9 @@ var flagValues = map[string][]string{
 	"tail":           {"all"},
 	"type":           ops.Kinds,
 	"format":         {"json"},
+
+	"task-log-budget":   {"auto"},
+	"task-log-journald": {"on", "off"},
 }
 
 // flagFiles are the flags that take a file, flagDirs those that take a directory. The shell completes both.

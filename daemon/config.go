@@ -57,6 +57,10 @@ type Config struct {
 	RemoteExec string
 	// Flows is on (the default) or off. With off, the node counts no connections.
 	Flows string
+	// TaskLogBudget limits the bytes of all workloads' logs; default: a tenth of the disk, and at most 4 GiB.
+	TaskLogBudget int64
+	// TaskLogJournald is on or off (the default). With on, new workloads copy their output to journald.
+	TaskLogJournald string
 	// DockerSocket is the path of the API of the Docker engine to serve, or off, or auto (the default). auto is the
 	// usual socket for the host's main daemon, which has the default RunDir, and otherwise off.
 	DockerSocket string
@@ -117,6 +121,10 @@ func (c Config) withDefaults() (Config, error) {
 	set(&c.Flows, "on")
 	if c.Flows != "on" && c.Flows != "off" {
 		return c, fmt.Errorf("--flows %q: expected on or off", c.Flows)
+	}
+	set(&c.TaskLogJournald, "off")
+	if c.TaskLogJournald != "on" && c.TaskLogJournald != "off" {
+		return c, fmt.Errorf("--task-log-journald %q: expected on or off", c.TaskLogJournald)
 	}
 	set(&c.HostFirewall, "auto")
 	if c.HostFirewall != "auto" && c.HostFirewall != FirewallOff {

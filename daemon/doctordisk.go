@@ -21,7 +21,7 @@ func disks(cfg Config, skipped *[]doctor.Finding) []doctor.Disk {
 	var out []doctor.Disk
 	for _, d := range []doctor.Disk{
 		{Dir: cfg.DataDir, Flag: "--data-dir", Use: "its state", Least: 64 << 20},
-		{Dir: cfg.RunDir, Flag: "--run-dir", Use: "tasks and their output", Least: 4 << 20},
+		{Dir: cfg.RunDir, Flag: "--run-dir", Use: "tasks", Least: 4 << 20},
 	} {
 		var st unix.Statfs_t
 		err := unix.Statfs(d.Dir, &st)

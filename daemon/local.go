@@ -284,12 +284,13 @@ func (s *localServer) Logs(req *pb.LogsRequest, stream grpc.ServerStreamingServe
 	if err != nil {
 		return err
 	}
-	if sb, err := s.find(a, req.GetTask()); err == nil && sb.State == swarmnet.SandboxCreated && sb.Started.IsZero() {
-		return nil // there is no output yet
+	ref := req.GetTask()
+	if sb, err := s.find(a, ref); err == nil {
+		ref = string(sb.ID)
 	}
 	accept(stream)
 	q := executor.LogQuery{Follow: req.GetFollow(), Tail: int(req.GetTail()), Since: timeFromProto(req.GetSince()), Until: timeFromProto(req.GetUntil())}
-	err = a.Logs(stream.Context(), req.GetTask(), q, func(l executor.Line) error {
+	err = a.Logs(stream.Context(), ref, q, func(l executor.Line) error {
 		return stream.Send(&pb.LogChunk{Data: l.Data, Stderr: l.Stderr, At: timestamppb.New(l.At)})
 	})
 	if err != nil && stream.Context().Err() == nil {

@@ -41,7 +41,7 @@ const dataLink = "data-dir"
 // dataNames are the entries of a data directory, in the order of their deletion. The membership goes first and the
 // lock last, so that a daemon can start after an interrupted reset, and another reset can finish it.
 var dataNames = []string{
-	"node.json", "removed.json", "identity", "agent", "manager", "local", auditPosition,
+	"node.json", "removed.json", "identity", "agent", "manager", "local", auditPosition, taskLogsName,
 	volumesName + inventory.SpareSuffix, "lock",
 }
 

@@ -12,6 +12,9 @@ import (
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 )
 
+// taskLogsName is the entry of the data directory with the output of workloads.
+const taskLogsName = "task-logs"
+
 // workloadPolicy returns the settings for all workloads of this node.
 func (c Config) workloadPolicy(containers *containerd.Engine) process.Policy {
 	socket := absolute(c.SocketPath)
@@ -25,6 +28,10 @@ func (c Config) workloadPolicy(containers *containerd.Engine) process.Policy {
 	return process.Policy{
 		Cgroup: cgroup.Own().Daemon(c.DataDir), Privileges: c.Privileges, Ulimits: c.Ulimits,
 		Containers: containers, DockerSockets: docker,
+		Logs: process.LogStore{
+			Dir: filepath.Join(absolute(c.DataDir), taskLogsName), Budget: c.TaskLogBudget,
+			Journal: c.TaskLogJournald == "on",
+		},
 		Hidden: slices.Concat(
 			privatePaths(absolute(c.DataDir), append([]string{volumesName}, dataNames...)...),
 			privatePaths(absolute(c.RunDir), "tasks", "ended", "ended-tasks", "netns", dataLink, filepath.Base(socket),

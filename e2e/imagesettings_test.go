@@ -111,7 +111,8 @@ func (p page) processSettings(in string) {
 	p.sandboxPrints(in, "grep -c 4321 /proc/self/limits || true", "0")
 
 	p.types("n1", "run --name log --log-opt max-size=2m --log-opt max-file=3"+in+"busybox seq -w 150000 >/dev/null")
-	p.gives("logs --tail 1 log && cd "+p.Dir()+"/n1/data/volumes/.task.* && ls", "150000 log log.1 log.2")
+	p.gives("logs --tail 1 log && cd "+p.Dir()+"/n1/data/task-logs/$(swarmnet inspect -f {{.ID}} log) && ls",
+		"150000 log log.1 log.2")
 	p.gives("logs log 2>/dev/null | wc -l | grep -c '^1[0-4]....$' && swarmnet rm log", "1 log")
 	p.awaitNoFilesOfTasks()
 }

@@ -29,6 +29,8 @@ var ErrUnavailable = swarmnet.CauseContainerd.Errorf("containerd does not answer
 // Spec describes a workload to start.
 type Spec struct {
 	ID swarmnet.TaskID
+	// Source labels the output.
+	Source Source
 	// Run distinguishes the runs of a workload. A restarted workload has another number and keeps its output.
 	Run uint64
 	// NetnsPath is the path of the sandbox's network namespace. An empty path means the caller's.

@@ -159,6 +159,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 	if want.Standalone() {
 		spec.Run = want.SpecVersion
 	}
+	spec.Source = executor.SourceOf(want.Task)
 	spec.Hold = want.Stack.Adoption != nil
 	like := want
 	if want.Stack.Mode == swarmnet.ModeShared {

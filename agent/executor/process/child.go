@@ -37,6 +37,8 @@ type shimSpec struct {
 	Lease    time.Duration  `json:"lease,omitempty"`   // in the shim, the last one
 	Clients  int            `json:"clients,omitempty"` // see Executor.Expect
 
+	Log logSpec `json:"log,omitzero"`
+
 	OwnNetwork  bool              `json:"own_network,omitempty"`
 	Sysctls     map[string]string `json:"sysctls,omitempty"`
 	Mounts      []swarmnet.Mount  `json:"mounts,omitempty"`

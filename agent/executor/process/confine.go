@@ -18,6 +18,8 @@ type Policy struct {
 	Cgroup cgroup.Group
 	// Containers runs the workloads with an image. It may be nil if there are none.
 	Containers *containerd.Engine
+	// Logs keeps the output of the workloads.
+	Logs LogStore
 	// Hidden are absolute paths that workloads see as empty.
 	Hidden []string
 	// DockerSockets has the daemon's socket for each value of Mount.DockerAPI. It is empty if the daemon serves none.

@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/agent/internal/blame"
@@ -41,9 +40,6 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 		s.Init = append([]string{""}, args...)
 		s.Init[0], err = os.Executable()
 		s.InitLibraries = librariesOf("/proc/self")
-	}
-	if err == nil && spec.Container.Log != (swarmnet.LogLimits{}) {
-		err = logOnDisk(dir, p.Containers.TaskDir(spec.ID))
 	}
 	if err == nil {
 		s.AppArmor, err = containerd.AppArmor("/")

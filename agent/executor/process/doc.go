@@ -13,8 +13,8 @@
 //	spec.json    the command and its settings, written before the shim starts
 //	resolv.conf  hosts  hostname  nsswitch.conf   bind-mounted over the files of /etc
 //	state.json   the state of the shim, with the start and the exit status of the command
-//	log, log.1   the command's output, at most LogSize octets each: see log.go and logrecords.go
-//	logs         a link to the directory on disk that has them instead, if the task sets their size or number
+//	logs         a link to the task's directory in the LogStore, with the command's output: see log.go
+//	log, log.1   the output instead, if the shim is of an older release or the store cannot be created
 //	shim.sock    the control socket, see protocol.go
 //	shim.log     errors of the shim itself (normally empty); shared shims write to RunDir/tasks.log
 //

@@ -2,7 +2,6 @@ package process
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,26 +10,21 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
-// A service that fails again and again loses its oldest output. The older output of another service stays.
-func TestEndedOutputIsBounded(t *testing.T) {
-	e, err := New(Config{Dir: t.TempDir(), EndedDir: t.TempDir()})
+func TestLogsOfOlderReleasesStayReadable(t *testing.T) {
+	e, err := New(Config{Dir: t.TempDir(), EndedDir: t.TempDir(), Policy: Policy{Logs: LogStore{Dir: t.TempDir()}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	end := func(id swarmnet.TaskID, service swarmnet.ServiceID) {
-		log := filepath.Join(e.dir(id), logFile)
-		err := errors.Join(os.Mkdir(e.dir(id), 0o700),
-			os.WriteFile(log, []byte("2030-01-02T12:00:00Z stdout F why\n"), 0o600), os.Truncate(log, LogSize),
-			e.KeepOutput(id, service), e.KeepOutput(id, service), os.RemoveAll(e.dir(id)))
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, dir := range []string{e.dir("running"), filepath.Join(e.cfg.EndedDir, "ended.s")} {
+		err = errors.Join(err, os.Mkdir(dir, 0o700),
+			os.WriteFile(dir+"/log.1", []byte("2030-01-02T12:00:00Z stdout F a\n"), 0o600),
+			os.WriteFile(dir+"/log", []byte("2030-01-02T12:00:01Z stdout F b\n"), 0o600))
 	}
-	end("a", "once")
-	for i := range 40 {
-		end(swarmnet.TaskID(fmt.Sprintf("b%02d", i)), "often")
+	err = errors.Join(err, e.KeepOutput("running", "s"), e.KeepOutput("running", "s"), os.RemoveAll(e.dir("running")))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for id, want := range map[swarmnet.TaskID]string{"a": "why\n", "b08": "", "b09": "why\n", "b39": "why\n", "b": ""} {
+	for id, want := range map[swarmnet.TaskID]string{"running": "a\nb\n", "ended": "a\nb\n", "end": ""} {
 		got := ""
 		err := e.Logs(t.Context(), id, executor.LogQuery{Follow: true}, func(l executor.Line) error {
 			got += string(l.Data)

@@ -25,7 +25,7 @@ import (
 type Config struct {
 	// Dir contains the directories of the tasks. It may be on a tmpfs.
 	Dir string
-	// EndedDir contains the output that KeepOutput has kept. It is on the file system of Dir. Empty: none is kept.
+	// EndedDir contains the output that KeepOutput has kept without a Policy.Logs. It may be empty.
 	EndedDir string
 	// Changed is called after each change of a workload's status. It must not block.
 	Changed func(swarmnet.TaskID)
@@ -43,8 +43,7 @@ type Executor struct {
 	held     map[swarmnet.TaskID]*holding
 	expected map[swarmnet.TaskID][]chan struct{} // see Expect
 
-	endedMu sync.Mutex   // orders the changes of EndedDir
-	specMu  sync.RWMutex // keeps SetLimits from overwriting the spec file of a later run
+	specMu sync.RWMutex // keeps SetLimits from overwriting the spec file of a later run
 }
 
 var _ executor.Executor = (*Executor)(nil)

@@ -2,96 +2,65 @@ package process
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
-	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
-// LogSize is the default size of a log file in octets. A full file becomes log.1, and a new one starts.
-const LogSize = 1 << 20
+const (
+	// maxLine is the maximum length of a line in the log. Longer lines are split.
+	maxLine = 8 << 10
+	// diskPatience is the time that a workload waits for its disk, in a burst and at its end.
+	diskPatience = time.Second
+	// journalLinger is the time that journald has to take the last output of a workload that has ended.
+	journalLinger = 10 * time.Second
+)
 
-// logFiles is the default number of log files.
-const logFiles = 2
-
-// logsLink is the entry of a task's directory that leads to its log files, if they are on disk.
-const logsLink = "logs"
-
-// logOnDisk makes the log files of the task in dir lie in another directory, because dir may be in memory.
-func logOnDisk(dir, disk string) error {
-	if err := os.MkdirAll(disk, 0o700); err != nil {
-		return err
-	}
-	return os.Symlink(disk, filepath.Join(dir, logsLink))
+// logSpec tells a shim where the output of its workload goes.
+type logSpec struct {
+	// Dir is the directory of the log files, whose parent exists. If it is empty, they are in the task's directory.
+	Dir     string `json:",omitempty"`
+	Limits  swarmnet.LogLimits
+	Journal bool `json:",omitempty"`
+	Source  executor.Source
 }
 
-// logPath returns the path of the newest log file of the task in dir.
-func logPath(dir string) string {
-	if disk, err := os.Readlink(filepath.Join(dir, logsLink)); err == nil {
-		dir = disk
-	}
-	return filepath.Join(dir, logFile)
-}
-
-// olderLog returns the path that a log file has after n rotations.
-func olderLog(path string, n uint32) string {
-	if n == 0 {
-		return path
-	}
-	return fmt.Sprint(path, ".", n)
-}
-
-// maxLine is the maximum length of a line in the log. Longer lines are split.
-const maxLine = 8 << 10
-
-// logWriter writes the output of a workload in the format of the Kubernetes CRI: "TIME STREAM TAG TEXT". The tag is F
-// for a complete line, and P if the line continues.
+// logWriter turns the output of a workload into records, and queues them for the disk and for journald.
 type logWriter struct {
-	mu   sync.Mutex
-	path string
-	file *os.File
-	buf  []byte
-	size int64
-	last time.Time // of the previous record
-	lost bool      // the previous record could not be written
+	files     *logFiles
+	toFiles   *logQueue
+	journal   *journal // nil: there is no copy
+	toJournal *logQueue
 
-	limits swarmnet.LogLimits
-	closed bool
+	mu     sync.Mutex
+	record []byte
 }
 
-func newLogWriter(path string) (*logWriter, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+// newLogWriter must be called before the workload's mounts hide the directories. It does not write to the disk.
+func newLogWriter(taskDir string, spec logSpec) (*logWriter, error) {
+	files, err := openLogFiles(taskDir, spec)
 	if err != nil {
 		return nil, err
 	}
-	st, err := f.Stat()
-	if err != nil {
-		f.Close()
-		return nil, err
+	l := &logWriter{files: files, toFiles: newLogQueue(files, "the disk is too slow", diskPatience)}
+	if spec.Journal {
+		l.journal = openJournal(spec.Source)
+		l.toJournal = newLogQueue(l.journal, "journald is too slow or not running", 0)
 	}
-	return &logWriter{path: path, file: f, size: st.Size()}, nil
+	return l, nil
 }
 
-// copy copies a stream to the log until its end. Data that cannot be written is dropped, because a full disk must not
-// stop the workload.
+// copy copies a stream to the log until its end.
 func (l *logWriter) copy(stream string, r io.Reader) {
 	br := bufio.NewReaderSize(r, maxLine)
 	for {
 		line, err := br.ReadSlice('\n')
 		if len(line) > 0 {
-			tag := "F"
-			if line[len(line)-1] == '\n' {
-				line = line[:len(line)-1]
-			} else {
-				tag = "P"
-			}
-			l.write(stream, tag, line)
+			l.write(stream, line)
 		}
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 			return
@@ -99,64 +68,49 @@ func (l *logWriter) copy(stream string, r io.Reader) {
 	}
 }
 
-func (l *logWriter) write(stream, tag string, line []byte) {
+func (l *logWriter) write(stream string, line []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
-		return
+	l.record = appendRecord(l.record[:0], time.Now(), stream, line)
+	l.toFiles.add(l.record)
+	if l.journal != nil {
+		l.toJournal.add(l.record)
 	}
-	now := time.Now().UTC()
-	rec := now.AppendFormat(l.buf[:0], time.RFC3339Nano)
-	rec = append(rec, ' ')
-	rec = append(rec, stream...)
-	rec = append(rec, ' ')
-	rec = append(rec, tag...)
-	rec = append(rec, ' ')
-	rec = append(rec, line...)
-	rec = append(rec, '\n')
-	l.buf = rec
-	if l.size > 0 && uint64(l.size)+uint64(len(rec)+len(markContinued)) > cmp.Or(l.limits.MaxSizeBytes, LogSize) {
-		l.rotate()
-	}
-	if (l.size == 0 || l.lost) && !l.last.IsZero() {
-		rec = append(appendMarkAfter(nil, l.last), rec...)
-	}
-	l.last, l.lost = now, !l.put(rec)
 }
 
-// put writes all of b or nothing, because half a record would spoil the next one.
-func (l *logWriter) put(b []byte) (written bool) {
-	n, err := l.file.Write(b)
-	if err != nil {
-		_ = l.file.Truncate(l.size)
-		return false
+// flush waits until a healthy disk has all output, so that a client that learns of the workload's end can read it.
+func (l *logWriter) flush() {
+	select {
+	case <-l.toFiles.flush():
+	case <-time.After(diskPatience):
 	}
-	l.size += int64(n)
-	return true
 }
 
-// rotate starts a new log file. If this fails, the old one is used further.
-func (l *logWriter) rotate() {
-	f, err := os.OpenFile(l.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600)
-	if err != nil {
+// stop drops all further output. l may be nil.
+func (l *logWriter) stop() {
+	if l == nil {
 		return
 	}
-	l.put([]byte(markContinued))
-	for n := cmp.Or(l.limits.MaxFiles, logFiles) - 1; n > 0; n-- {
-		_ = os.Rename(olderLog(l.path, n-1), olderLog(l.path, n)) // it may not exist yet
+	l.toFiles.stop()
+	if l.journal != nil {
+		l.toJournal.stop()
 	}
-	if err := os.Rename(f.Name(), l.path); err != nil {
-		f.Close()
-		return
-	}
-	l.file.Close()
-	l.file, l.size = f, 0
 }
 
-// close drops all further output.
+// close delivers the queued output, however long the disk takes. So it must follow the report of the workload's end.
+// l may be nil.
 func (l *logWriter) close() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.file.Close()
-	l.closed = true
+	if l == nil {
+		return
+	}
+	l.stop()
+	if l.journal != nil {
+		select {
+		case <-l.toJournal.flush():
+		case <-time.After(journalLinger):
+		}
+		l.journal.close()
+	}
+	<-l.toFiles.flush()
+	l.files.close()
 }

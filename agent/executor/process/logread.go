@@ -7,11 +7,13 @@ import (
 	"io"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/wake"
 )
 
 // followEvery is the interval at which a followed log is read.
@@ -28,7 +30,7 @@ func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQ
 	var f *os.File
 	err := os.ErrNotExist
 	if unknown == nil {
-		f, err = openLog(logPath(h.dir))
+		f, err = h.openLog(ctx, q)
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		f, err = e.openEnded(id)
@@ -63,12 +65,33 @@ func bounded(q executor.LogQuery, sink logSink) logSink {
 	}
 }
 
+// openLog opens the newest file of the workload's log. A shim creates that with the first output. A follower does so
+// itself, because the workload may write, end and be removed between two looks.
+func (h *holding) openLog(ctx context.Context, q executor.LogQuery) (*os.File, error) {
+	path := logPath(h.dir)
+	for {
+		waits := q.Follow && h.status().Phase < executor.Ended && (q.Until.IsZero() || time.Now().Before(q.Until))
+		f, err := openLog(path)
+		if !waits || !errors.Is(err, os.ErrNotExist) {
+			return f, err
+		}
+		_ = os.Mkdir(filepath.Dir(path), 0o700) // it may exist
+		f, err = os.OpenFile(path, os.O_RDONLY|os.O_CREATE, 0o600)
+		if err == nil || !wake.Sleep(ctx, followEvery) { // the disk may be full
+			return f, err
+		}
+	}
+}
+
 // openLog opens the newest file of a log. During a rotation, that is absent for a moment.
 func openLog(path string) (*os.File, error) {
 	for pause := time.Millisecond; ; pause *= 2 {
 		f, err := os.Open(path)
-		if !errors.Is(err, os.ErrNotExist) || pause > time.Second {
+		if !errors.Is(err, os.ErrNotExist) {
 			return f, err
+		}
+		if pause > time.Second { // a power failure has interrupted the rotation
+			return os.OpenFile(path, os.O_RDONLY|os.O_CREATE, 0o600)
 		}
 		if _, older := os.Stat(olderLog(path, 1)); older != nil {
 			return nil, err

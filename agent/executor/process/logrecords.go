@@ -19,8 +19,11 @@ const (
 	markContinued = "#continued\n"
 )
 
-// gapNotice is the line of standard error that stands for missing records.
-const gapNotice = "swarmnet: lines are missing here: the log was rotated before they were read, or its disk was full\n"
+// linesMissing begins each line of standard error that stands for missing records.
+const linesMissing = "swarmnet: lines are missing here: "
+
+// gapNotice stands for records whose number is not known.
+const gapNotice = linesMissing + "the log was rotated before they were read, or its disk was full\n"
 
 func appendMarkAfter(b []byte, previous time.Time) []byte {
 	return append(previous.AppendFormat(append(b, markAfter...), time.RFC3339Nano), '\n')
@@ -66,6 +69,25 @@ func (lr *logReader) drain(r io.Reader, file *os.File, sink logSink) error {
 // record does not get it.
 func gap(at time.Time) executor.Line {
 	return executor.Line{At: at, Stderr: true, Data: []byte(gapNotice)}
+}
+
+// appendRecord appends a line in the format of the Kubernetes CRI: "TIME STREAM TAG TEXT". The tag is F for a complete
+// line, and P if the line continues.
+func appendRecord(b []byte, at time.Time, stream string, line []byte) []byte {
+	text, complete := bytes.CutSuffix(line, []byte{'\n'})
+	tag := " P "
+	if complete {
+		tag = " F "
+	}
+	b = append(at.UTC().AppendFormat(b, time.RFC3339Nano), ' ')
+	b = append(append(b, stream...), tag...)
+	return append(append(b, text...), '\n')
+}
+
+// wholeRecords returns as many of the first records as fit into size bytes.
+func wholeRecords(records []byte, size int64) []byte {
+	records = records[:min(max(size, 0), int64(len(records)))]
+	return records[:bytes.LastIndexByte(records, '\n')+1]
 }
 
 // parseRecord parses "TIME STREAM TAG TEXT\n". The text of a complete line keeps its newline.

@@ -22,18 +22,15 @@ type smallLog struct {
 func newSmallLog(t *testing.T) *smallLog {
 	h := newHolding("t", t.TempDir(), nil)
 	h.rec.Phase = executor.Ended
-	w, err := newLogWriter(logPath(h.dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.limits = swarmnet.LogLimits{MaxSizeBytes: 1, MaxFiles: 3}
+	w := openWriter(t, h.dir, logSpec{Limits: swarmnet.LogLimits{MaxSizeBytes: 1, MaxFiles: 3}})
 	return &smallLog{logWriter: w, t: t, e: &Executor{held: map[swarmnet.TaskID]*holding{"t": h}}}
 }
 
 func (l *smallLog) add(count int) {
 	for range count {
-		l.write("stdout", "F", fmt.Append(nil, len(l.times)))
-		l.times = append(l.times, l.last)
+		l.write("stdout", fmt.Appendln(nil, len(l.times)))
+		<-l.toFiles.flush()
+		l.times = append(l.times, l.files.last)
 	}
 }
 
@@ -61,11 +58,9 @@ func TestLogTellsAFollowerOfMissingLines(t *testing.T) {
 			l.add(1)
 			os.RemoveAll(l.e.held["t"].dir)
 		},
-		"0?2": func(l *smallLog) { // a write fails
-			file := l.file
-			l.limits, l.file = swarmnet.LogLimits{}, nil
+		"0?2": func(l *smallLog) { // a file is deleted
 			l.add(1)
-			l.file = file
+			os.Remove(logPath(l.e.held["t"].dir))
 			l.add(1)
 		},
 	} {

@@ -93,6 +93,7 @@ func (o order) carryOut(control *os.File) {
 	life, done := context.WithCancel(context.Background())
 	s := newShim(life, o)
 	s.rec.SharedPID = os.Getpid()
+	defer func() { s.log.close() }()
 	defer func() {
 		done()
 		s.abandon()
@@ -120,9 +121,7 @@ func (s *shim) abandon() {
 		c.Close()
 	}
 	s.mu.Unlock()
-	if s.log != nil {
-		s.log.close()
-	}
+	s.log.stop()
 }
 
 // contain is deferred where a container's image or requests are processed. It lets a panic end only that workload.

@@ -127,6 +127,7 @@ func ShimMain(args []string) int {
 		s.end(125, err)
 		return 1
 	}
+	s.log.close()
 	return 0
 }
 
@@ -158,11 +159,8 @@ func (s *shim) run(control *os.File) error {
 			return err
 		}
 	}
-	if s.log, err = newLogWriter(logPath(s.Dir)); err != nil {
+	if s.log, err = newLogWriter(s.Dir, s.spec.Log); err != nil {
 		return err
-	}
-	if c := s.spec.Container; c != nil {
-		s.log.limits = c.Task.Container.Log
 	}
 	if err := s.save(atomicfile.NoSync); err != nil {
 		return err
@@ -221,6 +219,7 @@ func (s *shim) endAfter(output *copying, code int, why error) {
 		s.tell()
 		s.mu.Unlock()
 	}
+	s.log.flush()
 	s.out.end(func(key execKey) { s.say(key.client, message{Exec: key.seq, Code: code}) })
 	s.end(code, why)
 }

@@ -167,6 +167,10 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 	if err != nil {
 		return err
 	}
+	log, err := policy.prepareLog(dir, spec)
+	if err != nil {
+		return err
+	}
 	workDir := spec.Dir
 	if workDir == "" {
 		workDir = "/"
@@ -175,7 +179,7 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 		Command: spec.Command, Env: environment(spec.Env, hostname), Dir: workDir, Hostname: hostname, DNS: spec.DNS, Run: spec.Run,
 		User: spec.User, Stdin: spec.Stdin, TTY: spec.TTY, Hold: spec.Hold, Lease: spec.Lease,
 		OwnNetwork: spec.OwnNetwork, Sysctls: spec.Sysctls, Mounts: spec.Mounts, Hidden: policy.Hidden,
-		Confinement: confined, Container: container, Clients: clients,
+		Confinement: confined, Container: container, Clients: clients, Log: log,
 	}, atomicfile.NoSync)
 }
 

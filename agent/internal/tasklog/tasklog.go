@@ -3,11 +3,8 @@
 package tasklog
 
 import (
-	"encoding/json"
 	"log/slog"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -15,7 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/sealed"
 )
 
 const (
@@ -35,39 +32,49 @@ type Record struct {
 	Retired bool `json:"-"`
 }
 
-// file is the stored form of a Record.
-type file struct {
-	Record
-	Service swarmnet.ServiceID
+// Config is the configuration of a Log.
+type Config struct {
+	// Dir has the records, and survives a reboot. Key encrypts them, because they include the tasks' environments.
+	Dir string
+	Key sealed.Key
+	// OldDir has the unencrypted records of older daemons.
+	OldDir string
+	// Held reports whether a task still has its workload.
+	Held func(swarmnet.TaskID) bool
+	// Tell takes the events, and must not call the Log.
+	Tell   func(...local.Event)
+	Logger *slog.Logger
 }
 
 // Log has the records of a node's tasks. It is safe for concurrent use.
 type Log struct {
-	dir    string
+	files  *files
 	tell   func(...local.Event)
-	logger *slog.Logger
 	opened time.Time
 
 	mu      sync.Mutex
 	records map[swarmnet.TaskID]Record
 }
 
-// Open reads the ended tasks in dir. tell takes the events, and must not call the Log.
-func Open(dir string, tell func(...local.Event), logger *slog.Logger) *Log {
-	l := &Log{dir: dir, tell: tell, logger: logger, opened: time.Now(), records: map[swarmnet.TaskID]Record{}}
-	entries, _ := os.ReadDir(dir) // it is missing until a task ends
-	for _, e := range entries {
-		var f file
-		text, _ := os.ReadFile(filepath.Join(dir, e.Name()))
-		if json.Unmarshal(text, &f) != nil || string(f.ID) != e.Name() {
-			_ = os.Remove(filepath.Join(dir, e.Name()))
-			continue
+// Open reads the ended tasks. Those that were running when the host went down count as killed.
+func Open(cfg Config) *Log {
+	l := &Log{files: &files{cfg: cfg}, tell: cfg.Tell, opened: time.Now(), records: map[swarmnet.TaskID]Record{}}
+	for _, r := range l.files.read() {
+		if r.State != swarmnet.SandboxExited {
+			if cfg.Held(r.ID) {
+				continue
+			}
+			r = r.ended()
+			l.files.save(r)
 		}
-		f.ServiceID, f.Retired = f.Service, true
-		l.records[f.ID] = f.Record
+		r.Retired = true
+		l.records[r.ID] = r
 	}
 	return l
 }
+
+// Flush waits until all changes have been written.
+func (l *Log) Flush() { l.files.flush() }
 
 // Observe takes the present state of a task. It makes up for the events of states that were too short to be observed.
 func (l *Log) Observe(r Record) {
@@ -75,6 +82,8 @@ func (l *Log) Observe(r Record) {
 	defer l.mu.Unlock()
 	was, known := l.records[r.ID]
 	switch {
+	case was.Retired && !r.Started.IsZero() && !r.Started.Equal(was.Started): // it was resumed after a boot
+		was = Record{}
 	case was.State == swarmnet.SandboxExited:
 		was.Deleted = r.Deleted
 		l.records[r.ID] = was
@@ -84,12 +93,14 @@ func (l *Log) Observe(r Record) {
 		return
 	case !r.Started.IsZero() && r.Started.Before(l.opened): // an earlier daemon has told its start
 		was = r
+		l.files.save(r)
 	default:
 		l.event("create", r)
 	}
 	l.records[r.ID] = r
 	if was.Started.IsZero() && !r.Started.IsZero() {
 		l.event("start", r)
+		l.files.save(r)
 	}
 	if h := r.Status.Health; h != was.Status.Health && h > swarmnet.HealthStarting {
 		l.event(local.ActionHealth, r)
@@ -99,23 +110,19 @@ func (l *Log) Observe(r Record) {
 	}
 }
 
-func (l *Log) end(r Record) Record {
+func (r Record) ended() Record {
 	if r.Finished.IsZero() {
 		r.Finished, r.Status.ExitCode = time.Now(), killed
 	}
 	r.State, r.Ports, r.Status.Health = swarmnet.SandboxExited, nil, swarmnet.HealthNone
+	return r
+}
+
+func (l *Log) end(r Record) Record {
+	r = r.ended()
 	l.records[r.ID] = r
 	l.event("die", r)
-	text, err := json.Marshal(file{r, r.ServiceID})
-	if err == nil {
-		err = os.MkdirAll(l.dir, 0o700)
-	}
-	if err == nil {
-		err = atomicfile.Write(filepath.Join(l.dir, string(r.ID)), text, 0o600, atomicfile.NoSync)
-	}
-	if err != nil {
-		l.logger.Warn("the next daemon will not list an ended task", "task", swarmnet.ShortID(r.ID), "err", err)
-	}
+	l.files.save(r)
 	return r
 }
 
@@ -136,19 +143,29 @@ func (l *Log) Retire(id swarmnet.TaskID) {
 	}
 	r.Retired = true
 	l.records[id] = r
-	oldest, count := r, 0
-	for _, other := range l.records {
-		if !other.Retired {
-			continue
-		}
-		count++
-		if other.Finished.Before(oldest.Finished) {
-			oldest = other
+	l.makeRoom()
+}
+
+// makeRoom forgets a record of the service with the most, if there are too many. So a crash loop displaces no others.
+func (l *Log) makeRoom() {
+	byService := map[swarmnet.ServiceID][]swarmnet.TaskID{}
+	count := 0
+	for id, r := range l.records {
+		if r.Retired {
+			byService[r.ServiceID] = append(byService[r.ServiceID], id)
+			count++
 		}
 	}
-	if count > mostEnded {
-		l.forget(oldest)
+	if count <= mostEnded {
+		return
 	}
+	most := slices.MaxFunc(slices.Collect(maps.Values(byService)), func(a, b []swarmnet.TaskID) int {
+		return len(a) - len(b)
+	})
+	oldest := slices.MinFunc(most, func(a, b swarmnet.TaskID) int {
+		return l.records[a].Finished.Compare(l.records[b].Finished)
+	})
+	l.forget(l.records[oldest])
 }
 
 // Forget removes the record of a task. It returns false, and does nothing, if the task has not retired yet.
@@ -164,7 +181,7 @@ func (l *Log) Forget(id swarmnet.TaskID) bool {
 
 func (l *Log) forget(r Record) {
 	delete(l.records, r.ID)
-	_ = os.Remove(filepath.Join(l.dir, string(r.ID))) // the next daemon would forget it again
+	l.files.remove(r.ID)
 	l.event("remove", r)
 }
 

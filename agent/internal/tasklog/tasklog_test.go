@@ -3,6 +3,7 @@ package tasklog
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,9 +11,14 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 )
 
-func open(dir string, told *string) *Log {
-	tell := func(e ...local.Event) { *told += fmt.Sprint(e[0].Action, ":", e[0].ID, " ") }
-	return Open(dir, tell, slog.New(slog.DiscardHandler))
+func open(t *testing.T, dir string, told *string, held ...swarmnet.TaskID) *Log {
+	l := Open(Config{
+		Dir: dir, OldDir: dir + ".old", Logger: slog.New(slog.DiscardHandler),
+		Held: func(id swarmnet.TaskID) bool { return slices.Contains(held, id) },
+		Tell: func(e ...local.Event) { *told += fmt.Sprint(e[0].Action, ":", e[0].ID, " ") },
+	})
+	t.Cleanup(l.Flush)
+	return l
 }
 
 func task(id string, state swarmnet.SandboxState) Record {
@@ -28,13 +34,14 @@ func task(id string, state swarmnet.SandboxState) Record {
 
 func TestEachEventIsToldOnceAcrossARestart(t *testing.T) {
 	dir, told := t.TempDir(), ""
-	l := open(dir, &told)
+	l := open(t, dir, &told)
 	short, long := task("short", swarmnet.SandboxExited), task("long", swarmnet.SandboxRunning)
 	l.Observe(short)
 	l.Observe(long)
 	l.Observe(task("never", swarmnet.SandboxCreated))
 	l.Retire("never")
-	l = open(dir, &told)
+	l.Flush()
+	l = open(t, dir, &told, "long")
 	l.Observe(short)
 	l.Observe(long)
 	if l.Forget("long") {
@@ -44,20 +51,40 @@ func TestEachEventIsToldOnceAcrossARestart(t *testing.T) {
 	l.Forget("short")
 	const want = "create:short start:short die:short create:long start:long create:never remove:never " +
 		"die:long remove:short "
-	all := open(dir, &told).All()
+	l.Flush()
+	all := open(t, dir, &told).All()
 	if told != want || len(all) != 1 || all[0].Status.ExitCode != killed || all[0].ServiceID != "web" {
 		t.Errorf("got %q and %v", told, all)
 	}
 }
 
-func TestTheOldestRecordMakesRoom(t *testing.T) {
-	l := open(t.TempDir(), new(string))
-	for i := range mostEnded + 1 {
+func TestTheOldestRecordOfTheLargestServiceMakesRoom(t *testing.T) {
+	l := open(t, t.TempDir(), new(string))
+	other := task("other", swarmnet.SandboxExited)
+	other.ServiceID = "db"
+	l.Observe(other)
+	l.Retire(other.ID)
+	for i := range mostEnded {
 		r := task(fmt.Sprint(i), swarmnet.SandboxExited)
 		l.Observe(r)
 		l.Retire(r.ID)
 	}
 	if _, kept := l.Get("0"); kept || len(l.All()) != mostEnded {
 		t.Errorf("%d records, with the first: %t", len(l.All()), kept)
+	}
+}
+
+func TestTaskOfAnEarlierBootHasEndedUntilItResumes(t *testing.T) {
+	dir := t.TempDir()
+	l := open(t, dir, new(string))
+	l.Observe(task("a", swarmnet.SandboxRunning))
+	l.Flush()
+	l = open(t, dir, new(string))
+	if r, _ := l.Get("a"); r.State != swarmnet.SandboxExited || !r.Retired {
+		t.Errorf("after the boot: %+v", r)
+	}
+	l.Observe(task("a", swarmnet.SandboxRunning))
+	if r, _ := l.Get("a"); r.State != swarmnet.SandboxRunning || r.Retired {
+		t.Errorf("after its start: %+v", r)
 	}
 }
