@@ -101,7 +101,7 @@ func (s *State) taskOutcome(t swarmnet.Task) Outcome {
 	if strings.HasSuffix(why, exit) {
 		exit = ""
 	}
-	if reasons := slices.DeleteFunc([]string{exit, why, t.Note}, isEmpty); len(reasons) > 0 {
+	if reasons := slices.DeleteFunc([]string{exit, why, t.StopReason, t.Note}, isEmpty); len(reasons) > 0 {
 		o.Summary += ": " + strings.Join(reasons, "; ")
 	}
 	return o
