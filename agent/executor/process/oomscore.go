@@ -14,21 +14,28 @@ import (
 const (
 	oomScoreFile = "/proc/self/oom_score_adj"
 	mostOOMScore = 1000
-	// leastOOMScore is above that of containerd's shims, which add 1 to containerd's.
-	leastOOMScore = 2
+	// oomMargin keeps workloads above containerd's shims, which add 1 to containerd's score.
+	oomMargin = 2
 )
 
 // defaultOOMScore returns the score for a workload that has reserved some bytes of memory.
 //
-// The kernel adds a score to a process's use of memory, in thousandths of the host's. So with the reservation taken off
-// the highest score, it kills the process that exceeds its reservation most. The score is never below the daemon's,
-// because only raising it needs no privilege.
+// The kernel adds a score to a process's use of memory, in thousandths of the host's. So with the reservation taken
+// off, it kills the process that exceeds its reservation most.
 func defaultOOMScore(reserved uint64) int {
 	var host unix.Sysinfo_t
 	_ = unix.Sysinfo(&host) // it fails only for a bad pointer
-	share := min(1, float64(reserved)/(float64(host.Totalram)*float64(host.Unit)))
-	score := mostOOMScore - int(math.Ceil(mostOOMScore*share))
-	return min(max(score, leastOOMScore, ownOOMScore()+1), mostOOMScore)
+	return oomScore(float64(reserved)/(float64(host.Totalram)*float64(host.Unit)), ownOOMScore())
+}
+
+// oomScore stays above the daemon's score, because only raising one needs no privilege. It counts down from the usual 0
+// if that leaves room, as under the systemd unit, and otherwise from the highest score.
+func oomScore(share float64, daemon int) int {
+	credit := int(math.Ceil(mostOOMScore * min(share, 1)))
+	if daemon < 0 {
+		return max(-credit, daemon+oomMargin)
+	}
+	return min(max(mostOOMScore-credit, daemon+oomMargin), mostOOMScore)
 }
 
 func ownOOMScore() int {
