@@ -24,7 +24,11 @@ func (s *service) trim(slots []*slot) {
 		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *swarmnet.Task) bool {
 			return !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning
 		})
-		first, from := keptHistory(ended, int(limit))
+		room := int(limit)
+		if slices.ContainsFunc(ended, failedByNode) && s.down(sl) { // excused counts them
+			room = max(room, mostExcuses+1)
+		}
+		first, from := keptHistory(ended, room)
 		for i, t := range ended {
 			if i < from && t != first || t.Desired == swarmnet.DesireRemove {
 				s.d.Do(state.RemoveTask{ID: t.ID})
