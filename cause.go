@@ -41,7 +41,7 @@ const (
 const (
 	CauseNoSpace CauseCode = "no-space"
 	CauseRuntime CauseCode = "runtime-error"
-	CauseStuck   CauseCode = "stuck-start" // the path that does not answer, if it is known
+	CauseStuck   CauseCode = "stuck-start" // the path or volume that does not answer, if it is known
 )
 
 // These are the causes of a task that is not placed.

@@ -21,9 +21,8 @@ const probeTimeout = 2 * time.Second
 // hostWatch is the state of followConditions.
 type hostWatch struct {
 	conditions.Watch
-	looking  atomic.Bool
-	usages   hang.Calls[diskspace.Usage]
-	imageDir *string // nil until containerd has answered
+	looking atomic.Bool
+	usages  hang.Calls[diskspace.Usage]
 }
 
 // followConditions looks for faults of the host. It does not block.
@@ -66,26 +65,10 @@ type hostProbes struct{ a *Agent }
 func (h hostProbes) Dirs(ctx context.Context) []conditions.Dir {
 	cfg := &h.a.cfg
 	dirs := []conditions.Dir{{Path: cfg.DataDir, Use: "its state"}, {Path: cfg.RunDir, Use: "tasks"}}
-	if dir := h.imageDir(ctx); dir != "" {
+	if dir := cfg.Workloads.Containers.ContentDir(ctx); dir != "" {
 		dirs = append(dirs, conditions.Dir{Path: filepath.Dir(dir), Use: "images"})
 	}
 	return dirs
-}
-
-func (h hostProbes) imageDir(ctx context.Context) string {
-	engine, w := h.a.cfg.Workloads.Containers, &h.a.host
-	if engine.Version() == "" {
-		w.imageDir = nil // the next containerd may have another
-		return ""
-	}
-	if w.imageDir == nil {
-		dir, err := engine.ContentDir(ctx)
-		if err != nil {
-			return ""
-		}
-		w.imageDir = &dir
-	}
-	return *w.imageDir
 }
 
 func (h hostProbes) Usage(path string) diskspace.Usage {

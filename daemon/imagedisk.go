@@ -19,20 +19,12 @@ const (
 
 // watchImageDisk wakes sweepImages while the disk with the images is crowded, until ctx ends.
 func (d *daemon) watchImageDisk(ctx context.Context) error {
-	var dir string
 	var swept time.Time
 	for wake.Sleep(ctx, pulse.In(imageDiskEvery)) {
 		if d.containers.Version() == "" {
-			dir = "" // the next containerd may have another
 			continue
 		}
-		if dir == "" {
-			told, err := d.containers.ContentDir(ctx)
-			if err != nil {
-				continue
-			}
-			dir = cmp.Or(told, d.cfg.DataDir)
-		}
+		dir := cmp.Or(d.containers.ContentDir(ctx), d.cfg.DataDir)
 		disk, _ := diskspace.Of(dir) // an unknown size is no limit
 		was := d.imageDiskCrowded.Swap(disk.Crowded())
 		if disk.Crowded() && (!was || time.Since(swept) > crowdedSweepEvery) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
-	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/diskspace"
 	"github.com/swarmnet/swarmnet/internal/hostload"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -50,9 +50,12 @@ func (d *daemon) measureUsage(a *agent.Agent) (*pb.NodeUsage, error) {
 		MilliCpus: host.MilliCPUs(before), Cpus: host.CPUs, Memory: host.Memory, MemoryTotal: host.MemoryTotal,
 		Services: serviceUsage(tasks, taskStats(a)),
 	}
-	for _, disk := range disks(d.cfg, new([]doctor.Finding)) {
-		used := disk.Size - min(disk.Free, disk.Size)
-		u.Disks = append(u.Disks, &pb.FileSystemUsage{Dir: printable(disk.Dir), Used: used, Size: disk.Size})
+	for _, dir := range []string{d.cfg.DataDir, d.cfg.RunDir, d.containers.ContentDir(context.Background())} {
+		disk, _ := diskspace.Of(dir) // one of unknown size is left out
+		if disk.Size > 0 {
+			used := uint64(disk.Size - disk.Free)
+			u.Disks = append(u.Disks, &pb.FileSystemUsage{Dir: printable(dir), Used: used, Size: uint64(disk.Size)})
+		}
 	}
 	return u, nil
 }

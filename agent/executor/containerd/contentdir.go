@@ -7,17 +7,28 @@ import (
 	"github.com/containerd/containerd/api/services/introspection/v1"
 )
 
-// ContentDir returns the directory in which containerd stores the layers of images, or "" if it does not tell.
-func (e *Engine) ContentDir(ctx context.Context) (dir string, err error) {
+// ContentDir returns the directory in which containerd stores the layers of images, or "" if it does not tell. It
+// asks each containerd once.
+func (e *Engine) ContentDir(ctx context.Context) (dir string) {
+	if e.Version() == "" {
+		return ""
+	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	err = e.do(ctx, func(c *client) error {
+	_ = e.do(ctx, func(c *client) error { // the next call asks again
+		if known := c.contentDir.Load(); known != nil {
+			dir = *known
+			return nil
+		}
 		req := &introspection.PluginsRequest{Filters: []string{"type==io.containerd.content.v1"}}
 		all, err := introspection.NewIntrospectionClient(c.conn).Plugins(ctx, req)
 		for _, p := range all.GetPlugins() {
 			dir = cmp.Or(dir, p.GetExports()["root"])
 		}
+		if err == nil {
+			c.contentDir.Store(&dir)
+		}
 		return err
 	})
-	return dir, err
+	return dir
 }

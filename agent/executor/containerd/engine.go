@@ -106,6 +106,8 @@ type client struct {
 	images     images.ImagesClient
 	snapshots  snapshots.SnapshotsClient
 	tasks      tasks.TasksClient
+
+	contentDir atomic.Pointer[string]
 }
 
 // namespace adds swarmnet's namespace of containerd to each request, and refuses those of a revoked run.

@@ -110,7 +110,7 @@ type volumeDevice struct {
 // mountInTime gives up on a mount that hangs. The call cannot be interrupted, so each device has only one at a time.
 func (e *Engine) mountInTime(ctx context.Context, id swarmnet.TaskID, v volumeDevice) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, mountTimeout,
-		swarmnet.CauseStuck.Errorf("its server or disk does not answer within %s", mountTimeout))
+		swarmnet.CauseStuck.Of(v.Source).Errorf("its server or disk does not answer within %s", mountTimeout))
 	defer cancel()
 	unlock, err := e.lock(ctx, fmt.Sprint("mount ", v.Source, v.device))
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -67,7 +68,8 @@ func (w *Watch) Suspect(cause swarmnet.Cause, why string, now time.Time) {
 	if cause.Code == swarmnet.CauseRuntime {
 		w.suspected = true
 	}
-	if cause.Code == swarmnet.CauseStuck && len(w.stuck) < mostStuck {
+	ofVolume := cause.Subject != "" && !filepath.IsAbs(cause.Subject) // its server may be a typo in one service
+	if cause.Code == swarmnet.CauseStuck && !ofVolume && len(w.stuck) < mostStuck {
 		if w.stuck == nil {
 			w.stuck = map[string]stuckStart{}
 		}
