@@ -42,7 +42,7 @@ func numberedLine(n int) []byte { return fmt.Appendf(nil, "%-1000d\n", n) }
 func TestOnlyAHealthyDiskMakesAWorkloadWait(t *testing.T) {
 	const lines = 20_000
 	for name, disk := range map[string]*fakeDisk{
-		"healthy": {delay: 100 * time.Millisecond}, "slow": {delay: 600 * time.Millisecond},
+		"healthy": {delay: 100 * time.Millisecond}, "slow": {delay: 400 * time.Millisecond},
 		"hung": {delay: time.Hour}, "full": {full: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
