@@ -13,7 +13,7 @@ const (
 
 // nodesOfTasks returns a script that prints the sorted nodes of a service's running tasks.
 func nodesOfTasks(service string) string {
-	return "swarmnet service ps --format '{{.Node}} {{.CurrentState}}' " + service +
+	return "swarmnet service ps --filter desired-state=running --format '{{.Node}} {{.CurrentState}}' " + service +
 		" | grep ' Running' | cut -d' ' -f1 | sort | xargs"
 }
 
