@@ -38,3 +38,23 @@ func TestE2ETasksStayInUseWithoutTheirDaemon(t *testing.T) {
 	p.succeeds(p.Kill("n2"))
 	drops("db", db)
 }
+
+func TestE2EProtectedTaskStaysInUseWhileItsPolicyHolds(t *testing.T) {
+	slow(t, 15)
+	c := managerWithWorkers(t, 1)
+	const create = "swarmnet service create --network app --dns 192.0.2.254 "
+	c.sh("n1", "swarmnet network create -d overlay app\n"+
+		create+"--name web --constraint node.hostname==n1 -- sleep 1d\n"+
+		create+"--name db --constraint node.hostname==n2 --on-node-loss wait --allow-from web -- swarmnet whoami")
+	c.succeeds(c.Stop("n2", true))
+	c.awaitNode("n2", "down")
+	const ask = "swarmnet exec web.1 swarmnet probe ask --timeout 1s http://db | grep -c 'db\\.1'"
+	c.sh("n1", "swarmnet service scale web=2")
+	c.awaitOutput("n1", ask, "^1$")
+	c.sh("n1", create+"--name stranger -- sleep 1d") // it may have got an address that db still allows
+	c.awaitOutput("n1", ask, "^0$")
+	c.sh("n1", "swarmnet service rm stranger")
+	c.awaitOutput("n1", ask, "^1$")
+	c.sh("n1", "swarmnet service update -d --allow-from-rm web --allow-from-add other db")
+	c.awaitOutput("n1", ask, "^0$")
+}

@@ -82,17 +82,6 @@ func neededByTasks(v swarmnet.Service) bool {
 	return v.Spec.HasPolicy() || v.Spec.HasEgressPolicy() || v.Spec.Mode.IsJob()
 }
 
-// outdatedPolicy reports whether an endpoint belongs to a task with a policy on a node that is down. Such a task may
-// still run and allow addresses that others have got since, so no other node may reach it.
-func outdatedPolicy(s *state.State, e swarmnet.Endpoint) bool {
-	if !s.NodeDown(e.Node) {
-		return false
-	}
-	t, _ := s.Task(e.Task)
-	v, _ := s.Service(t.Service)
-	return v.Spec.HasPolicy()
-}
-
 func addNetwork(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NetworkID) {
 	if _, there := a.Networks[id]; there {
 		return

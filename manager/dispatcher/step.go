@@ -140,6 +140,9 @@ func newStep(from *outline, to *state.State) *step {
 	if b.allTasks || from.Level() != to.Level() {
 		b.addTasks(to.Tasks())
 	}
+	if b.cluster || len(b.endpoints)+len(b.services) > 0 {
+		b.addLostWithPolicy()
+	}
 	for id := range b.tasks {
 		b.task(id)
 	}
