@@ -7,12 +7,13 @@
 services:
   proxy:
     image: traefik:v3.7
-    command: --entrypoints.https.address=:443 --providers.file.filename=/routes.yml
+    command: --entrypoints.https.address=:443 --providers.file.filename=/routes.yml --ping
     ports: ["443:443"]
     networks: [front]
     configs:
       - {source: routes, target: /routes.yml}
     secrets: [cert, key]
+    x-swarmnet: {health-http: 8080/ping} # it listens before it has loaded its routes
     deploy:
       replicas: 2
       update_config: {order: start-first, failure_action: rollback}
