@@ -85,8 +85,8 @@ func TestContainersLongUpdateBesideASickNode(t *testing.T) {
 		p.awaitOutput("n1", "swarmnet node ls --format '<{{.Conditions}}>' | xargs", "^<> <>$")
 	}
 	survives("runtime", "containers cannot start", p.breakProgram("runc"))
-	p.sh("n1", "cat /dev/zero >"+images+"/filler || true")
-	survives("disk", "little space for images", func() { p.sh("n1", "rm "+images+"/filler") })
+	p.sh("n1", "mount -o remount,nr_inodes=$(($(df --output=iused "+images+" | tail -1) + 1)) "+images)
+	survives("disk", "few inodes for images", func() { p.sh("n1", "mount -o remount,nr_inodes=1m "+images) })
 	survives("starts", "/run/shared does not answer", p.hangMount("/run/shared"))
 	p.sh("n1", update, "on n1.")
 }
