@@ -80,7 +80,7 @@ func newYear(t *testing.T) year {
 		y.awaitManagers("n1", i+2)
 	}
 	y.await("n1", "swarmnet doctor -q")
-	y.must("n1", "for image in /root/shop/*.tar; do swarmnet image load --all-nodes -i $image; done; "+deployShop)
+	y.must("n1", "for image in /root/shop/*.tar; do swarmnet image load -i $image; done; "+deployShop)
 	y.must("n1", `printf 'BACKUP_DIR=/var/backups/swarmnet\nBACKUP_KEEP=1\n' >/etc/swarmnet/backup.env
 		systemctl enable --now swarmnet-backup.timer; systemctl start swarmnet-backup`)
 	y.sql("create table orders (n int)")
@@ -161,7 +161,7 @@ func (y year) fillDisk() {
 	const filler = "/var/lib/containerd/filler"
 	y.must(node, "fallocate -l 2G "+filler+" || cat /dev/zero >"+filler+"2 || true")
 	y.awaitCondition(node, "disk")
-	y.must("n1", "swarmnet doctor -q | grep '"+node+".*disk'")
+	y.t.Log(y.must("n1", "swarmnet doctor -q | grep 'disk.*"+node+"'"))
 	y.must("n1", "swarmnet service update --force shop_web; swarmnet service update --force shop_proxy")
 	y.must(node, "rm "+filler+"*")
 	y.awaitCondition(node, "")
