@@ -38,8 +38,9 @@ func writeShop(t *testing.T, dir string) {
 	check(t, os.CopyFS(dir, os.DirFS("../../examples/https")))
 	const dns = "services: {proxy: &dns {dns: 192.0.2.254}, web: *dns, db: *dns}"
 	check(t, os.WriteFile(dir+"/test.yml", []byte(dns), 0o600))
-	check(t, errorOf(output(exec.Command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=shop",
-		"-addext", "subjectAltName=DNS:shop.example", "-keyout", dir+"/key.pem", "-out", dir+"/cert.pem"))))
+	check(t, errorOf(output(exec.Command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes",
+		"-subj", "/CN=shop", "-addext", "subjectAltName=DNS:shop.example",
+		"-keyout", dir+"/key.pem", "-out", dir+"/cert.pem"))))
 	busybox, err := labimage.Busybox()
 	check(t, err)
 	whoami, err := labimage.Whoami(binary, busybox)

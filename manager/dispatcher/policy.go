@@ -19,8 +19,8 @@ func outdatedPolicy(s *state.State, e swarmnet.Endpoint) bool {
 	return v.Spec.HasPolicy() && !policyHolds(s, v, e.Network, s.Shared().Node(e.Node).Applied)
 }
 
-// policyHolds reports whether a filter that was applied at a revision certainly accepts only allowed clients. That is so
-// if the service is unchanged, and only allowed tasks have got addresses on the network since.
+// policyHolds reports whether a filter that was applied at a revision certainly accepts only allowed clients. That is
+// so if the service is unchanged, and only allowed tasks have got addresses on the network since.
 func policyHolds(s *state.State, v swarmnet.Service, network swarmnet.NetworkID, applied uint64) bool {
 	cluster, _ := s.Cluster()
 	restored := cluster.Recovery != nil && applied <= cluster.Recovery.Revision // the node may know a later policy

@@ -435,7 +435,8 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		case "node reports":
 			report := state.ReportPorts{Node: n.ID, Epoch: n.Epoch}
 			for _, part := range words[1:] {
-				report.Failures = append(report.Failures, swarmnet.PartFailure{Part: strings.ReplaceAll(part, "-", " ")})
+				part = strings.ReplaceAll(part, "-", " ")
+				report.Failures = append(report.Failures, swarmnet.PartFailure{Part: part})
 			}
 			return []state.Command{report}, nil
 		case "node update":

@@ -18,7 +18,7 @@ func TestChangesSelectSteps(t *testing.T) {
 		"ingress.go":                   always,
 		"e2e/run_test.go":              always,
 		"e2e/postgres_test.go":         always + " e2e-databases",
-		"manager/scheduler/new.go":     always + " e2e-databases",
+		"manager/scheduler/new.go":     always + " e2e-databases e2e-year",
 		"internal/new/kernel/a/new.go": always + " test-race-full e2e-vm-long e2e-vm-datapath e2e-kernels",
 		".ci/run":                      always + " test-fresh",
 	} {

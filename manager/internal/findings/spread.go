@@ -28,6 +28,7 @@ func (in Input) crowded(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 	if len(moves) == 0 {
 		return nil
 	}
-	found := fmt.Sprintf("all its replicas run on %s, although %s could take one", in.names(node), in.names(moves[0].To))
+	found := fmt.Sprintf("all its replicas run on %s, although %s could take one",
+		in.names(node), in.names(moves[0].To))
 	return []Finding{ServiceObject(s).note("spread", found, command("swarmnet", "service", "rebalance", s.Spec.Name))}
 }

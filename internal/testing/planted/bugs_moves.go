@@ -1,0 +1,41 @@
+package main
+
+func moveBugs() []Bug {
+	return []Bug{{
+		Name: "move-stops-first", File: "manager/orchestrator/move.go",
+		Old:  "if s.stays(t) {",
+		New:  "if false {",
+		Test: Test{"manager/planner", "TestMovesKeepReplicasRunning"},
+		Why:  "A drain stops a task before its successor serves.",
+	}, {
+		Name: "move-ignores-parallelism", File: "manager/orchestrator/move.go",
+		Old:  "if s.starting(sl) {",
+		New:  "if false {",
+		Test: Test{"manager/planner", "TestMovesKeepReplicasRunning"},
+		Why:  "A drain stops all replicas at once.",
+	}, {
+		Name: "move-overlaps-writers", File: "manager/orchestrator/move.go",
+		Old:  "t.Spec.HasData() || ",
+		New:  "",
+		Test: Test{"manager/planner", "TestScripts"},
+		Why:  "Two nodes write to the same files during a drain.",
+	}, {
+		Name: "move-at-first-report", File: "manager/orchestrator/move.go",
+		Old:  "settleTime = 20 *",
+		New:  "settleTime = 0 *",
+		Test: Test{"manager/planner", "TestScripts"},
+		Why:  "A fault of all nodes moves tasks.",
+	}, {
+		Name: "move-blames-update", File: "manager/orchestrator/rollout.go",
+		Old:  "!s.blamesNode(sl, t)",
+		New:  "!endedWithNode(t)",
+		Test: Test{"manager/planner", "TestScripts"},
+		Why:  "The fault of one node fails an update.",
+	}, {
+		Name: "move-to-sick-node", File: "manager/scheduler/conditions.go",
+		Old:  "ranks[i]++",
+		New:  "_ = i",
+		Test: Test{"manager/planner", "TestScripts"},
+		Why:  "A node with a full disk attracts tasks.",
+	}}
+}
