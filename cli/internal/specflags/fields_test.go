@@ -107,16 +107,16 @@ var notInAPI = notInServiceView.and(exceptions{
 var notFromAPI = notInAPI.and(exceptions{"Task.Command": needsAnImage, "Task.Secrets.Env": notInDocker})
 
 var notForAgents = exceptions{
-	"Task.Health.Defaults":        "the runner calls HealthCheck.WithImage",
-	"Task.Secrets.Version":        "internal/secrets finds the content by it",
-	"Task.ForceUpdate":            forManagers,
-	"Task.Placement":              forManagers,
-	"Task.Templates":              forManagers,
-	"Task.Resources.Reservations": forManagers,
-	"Task.Restart.Window":         forManagers,
-	"Task.NodeLoss.Action":        forManagers,
-	"Task.Hosts":                  "dns/records writes the entries into the hosts file",
-	"Task.Privileges.CapDrop":     "the executors call Privileges.Capabilities",
+	"Task.Health.Defaults":                 "the runner calls HealthCheck.WithImage",
+	"Task.Secrets.Version":                 "internal/secrets finds the content by it",
+	"Task.ForceUpdate":                     forManagers,
+	"Task.Placement":                       forManagers,
+	"Task.Templates":                       forManagers,
+	"Task.Resources.Reservations.NanoCPUs": forManagers,
+	"Task.Restart.Window":                  forManagers,
+	"Task.NodeLoss.Action":                 forManagers,
+	"Task.Hosts":                           "dns/records writes the entries into the hosts file",
+	"Task.Privileges.CapDrop":              "the executors call Privileges.Capabilities",
 }
 
 // samples are tried as the value of every flag. A flag with a syntax of its own needs one here.

@@ -9,8 +9,8 @@ func moveBugs() []Bug {
 		Why:  "A drain stops a task before its successor serves.",
 	}, {
 		Name: "move-ignores-parallelism", File: "manager/orchestrator/move.go",
-		Old:  "if s.starting(sl) {",
-		New:  "if false {",
+		Old:  "s.starting(sl)",
+		New:  "sl == nil",
 		Test: Test{"manager/planner", "TestMovesKeepReplicasRunning"},
 		Why:  "A drain stops all replicas at once.",
 	}, {
