@@ -44,7 +44,7 @@ func TestE2EDrainKeepsATaskWhoseSuccessorsFail(t *testing.T) {
 	c.sh("n1", drainNode+"n1; touch /run/broken\n"+
 		"swarmnet service create --name web -p 8080:80 --update-order start-first"+slowWhoami+"\n"+activateNode+"n1")
 	c.sh("n1", drainNode+"--wait n2 2>&1 || echo status $?; echo on $("+nodesOfTasks("web")+")",
-		"is held up, because a task of web fails on n1", "status 1", "on n2")
+		"is held up, because web.1 has failed", "status 1", "on n2")
 	c.sh("n1", "rm /run/broken; "+drainNode+"--wait n2 2>/dev/null; echo on $("+nodesOfTasks("web")+")", "on n1")
 }
 

@@ -16,25 +16,33 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// drainPeriod is the interval between two checks of a drain. Each reads the tasks of the node and of their services.
-const drainPeriod = 200 * time.Millisecond
+const (
+	// drainPeriod is the interval between two checks of a drain. Each reads the tasks of the node and its services.
+	drainPeriod = 200 * time.Millisecond
+	// drainFailures is the number of failures from which a service's tasks keep failing.
+	drainFailures = 3
+)
 
 // drainWait follows the slots that ran on a drained node.
 type drainWait struct {
 	Drain
-	w     Waiting
-	slots map[swarmnet.ServiceID]map[uint32]bool
-	// failing has the time since which the tasks of a service fail, and served that since which only nodes are awaited.
-	failing, served map[swarmnet.ServiceID]time.Time
+	w        Waiting
+	services map[swarmnet.ServiceID]*movingService
+}
+
+// movingService is the progress of one service.
+type movingService struct {
+	slots    map[uint32]bool
+	failed   map[swarmnet.TaskID]bool // nil before the first look
+	failures int                      // since then
+	// failing is the time of the first failure, and served that since which only nodes are awaited.
+	failing, served time.Time
 }
 
 // WaitForDrain returns when a drained node is empty, and the successors of its tasks serve or have no node. It returns
 // an error if successors keep failing, or if the node is down with tasks that are waited for.
 func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error {
-	d := drainWait{
-		Drain: before, w: w, slots: map[swarmnet.ServiceID]map[uint32]bool{},
-		failing: map[swarmnet.ServiceID]time.Time{}, served: map[swarmnet.ServiceID]time.Time{},
-	}
+	d := drainWait{Drain: before, w: w, services: map[swarmnet.ServiceID]*movingService{}}
 	d.follow(before.tasks)
 	for {
 		left, err := c.stillDraining(ctx, before)
@@ -43,11 +51,11 @@ func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error
 		}
 		d.follow(left)
 		var awaited []string
-		for _, id := range slices.Sorted(maps.Keys(d.slots)) {
+		for _, id := range slices.Sorted(maps.Keys(d.services)) {
 			what, err := d.awaits(ctx, c, id)
 			switch {
 			case status.Code(err) == codes.NotFound || err == nil && what == "":
-				delete(d.slots, id)
+				delete(d.services, id)
 			case err != nil:
 				return err
 			default:
@@ -94,10 +102,10 @@ func (d *drainWait) follow(tasks []swarmnet.Task) {
 		if t.Slot == 0 || t.Status.State != swarmnet.TaskRunning {
 			continue
 		}
-		if d.slots[t.Service] == nil {
-			d.slots[t.Service] = map[uint32]bool{}
+		if d.services[t.Service] == nil {
+			d.services[t.Service] = &movingService{slots: map[uint32]bool{}}
 		}
-		d.slots[t.Service][t.Slot] = true
+		d.services[t.Service].slots[t.Slot] = true
 	}
 }
 
@@ -111,40 +119,59 @@ func (d *drainWait) awaits(ctx context.Context, c Client, id swarmnet.ServiceID)
 	if err != nil || s.Spec.Mode.IsJob() {
 		return "", err
 	}
-	slot := d.unserved(id, tasks)
+	m := d.services[id]
+	slot := d.unserved(m, tasks)
 	if slot == "" {
-		if !convergence(s).awaitsNodes() || lasted(d.served, id) > answerTimeout {
+		m.served = cmp.Or(m.served, time.Now())
+		if !convergence(s).awaitsNodes() || time.Since(m.served) > answerTimeout {
 			return "", nil
 		}
 		return "all nodes to apply " + s.Spec.Name, nil
 	}
-	i := slices.IndexFunc(s.Status.Problems, func(p swarmnet.ServiceProblem) bool {
-		return p.Failed && p.Task != "" && p.TaskState.Terminal()
-	})
-	if i < 0 {
-		delete(d.failing, id)
+	last, enough := m.failure(tasks, time.Now())
+	if last == nil {
 		return slot, nil
 	}
-	problem := s.Status.Problems[i]
-	why := fmt.Sprintf("a task of %s fails on %s: %s", s.Spec.Name, problem.NodeName, problem.Reason)
-	if lasted(d.failing, id) < leastPatience {
-		return slot + ", but " + why, nil
+	why := last.SlotName() + " has failed: " + cmp.Or(last.Status.Err, last.Status.Message)
+	if !enough {
+		return slot + "; " + why, nil
 	}
 	return "", fmt.Errorf("the drain of node %s is held up, because %s: it goes on when that is fixed; see "+
 		"`swarmnet doctor %s`", d.ref, why, s.Spec.Name)
 }
 
-// lasted returns the time since its first call for a service.
-func lasted(since map[swarmnet.ServiceID]time.Time, id swarmnet.ServiceID) time.Duration {
-	since[id] = cmp.Or(since[id], time.Now())
-	return time.Since(since[id])
+// failure returns the last task that has failed during the drain, or nil. enough is set if waiting is of no use. A slow
+// start is no reason for that, even after a failure.
+func (m *movingService) failure(tasks []swarmnet.Task, now time.Time) (last *swarmnet.Task, enough bool) {
+	known := m.failed
+	m.failed = map[swarmnet.TaskID]bool{}
+	unreplaced := false
+	for _, t := range tasks {
+		if t.Status.State != swarmnet.TaskFailed && t.Status.State != swarmnet.TaskRejected {
+			continue
+		}
+		m.failed[t.ID] = true
+		if known != nil && !known[t.ID] {
+			m.failures++
+		}
+		unreplaced = unreplaced || m.slots[t.Slot] && t.Desired <= swarmnet.DesireRunning && known[t.ID]
+		if last == nil || t.Meta.Updated > last.Meta.Updated {
+			last = &t
+		}
+	}
+	if m.failures == 0 && !unreplaced {
+		return nil, false
+	}
+	m.failing = cmp.Or(m.failing, now)
+	keepsFailing := unreplaced || m.failures >= drainFailures
+	return last, keepsFailing && now.Sub(m.failing) >= leastPatience
 }
 
 // unserved returns the name of a followed slot whose successor is still to come, or "". It notes those without a node.
-func (d *drainWait) unserved(id swarmnet.ServiceID, tasks []swarmnet.Task) (name string) {
+func (d *drainWait) unserved(m *movingService, tasks []swarmnet.Task) (name string) {
 	newest := map[uint32]swarmnet.Task{}
 	for _, t := range tasks {
-		if d.slots[id][t.Slot] && t.Desired <= swarmnet.DesireRunning && t.Meta.Created >= newest[t.Slot].Meta.Created {
+		if m.slots[t.Slot] && t.Desired <= swarmnet.DesireRunning && t.Meta.Created >= newest[t.Slot].Meta.Created {
 			newest[t.Slot] = t
 		}
 	}
