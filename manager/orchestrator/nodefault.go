@@ -14,10 +14,17 @@ func failedByNode(t *swarmnet.Task) bool {
 	return t.Status.State == swarmnet.TaskRejected && t.Status.Why().OfNode()
 }
 
+// mayHaveBegun reports whether containerd may have started the command of a rejected task before it fell silent.
+func mayHaveBegun(t *swarmnet.Task) bool {
+	why := t.Status.Why()
+	return why.Code == swarmnet.CauseContainerd || why.Code == swarmnet.CauseStuck && why.Subject == ""
+}
+
 // excused reports whether the failure of a task does not count, and another node gets a try. slot has all tasks of its
 // slot. A second failure on one node counts, because the scheduler has found no better.
 func excused(slot []*swarmnet.Task, t *swarmnet.Task) bool {
-	if !failedByNode(t) {
+	runsOnce := t.Spec.Restart.Condition == swarmnet.RestartNone
+	if !failedByNode(t) || runsOnce && mayHaveBegun(t) {
 		return false
 	}
 	var tried []swarmnet.NodeID
