@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -41,7 +42,7 @@ func (s *service) stranded(t *swarmnet.Task) bool {
 		return false
 	}
 	reachedDirectly := len(state.HostPorts(t.Ports)) > 0
-	return !s.runsAlone(t) && !reachedDirectly
+	return !t.Spec.HasData() && !s.runsAlone(t) && !reachedDirectly
 }
 
 func (s *service) cutOff(node swarmnet.NodeID) bool {
@@ -56,7 +57,9 @@ func (s *service) leaves(t *swarmnet.Task) bool {
 // runsAlone reports whether a task must end before its successor gets another node, whatever the order. Two nodes
 // cannot tell whether their tasks write to the same files.
 func (s *service) runsAlone(t *swarmnet.Task) bool {
-	return t.Spec.HasData() || t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace || s.Spec.Mode.IsJob()
+	isVolume := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountVolume }
+	keepsFiles := t.Spec.HasData() && (binds.Written(t.Spec) != nil || slices.ContainsFunc(t.Spec.Mounts, isVolume))
+	return keepsFiles || t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace || s.Spec.Mode.IsJob()
 }
 
 // move gives a successor to a task that leaves, when it is the slot's turn. It reports whether it has.

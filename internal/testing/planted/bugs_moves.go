@@ -15,8 +15,8 @@ func moveBugs() []Bug {
 		Why:  "A drain stops all replicas at once.",
 	}, {
 		Name: "move-overlaps-writers", File: "manager/orchestrator/move.go",
-		Old:  "t.Spec.HasData() || ",
-		New:  "",
+		Old:  "binds.Written(t.Spec) != nil",
+		New:  "len(binds.Written(t.Spec)) > 9",
 		Test: Test{"manager/planner", "TestScripts"},
 		Why:  "Two nodes write to the same files during a drain.",
 	}, {
