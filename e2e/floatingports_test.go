@@ -80,7 +80,7 @@ func TestE2EDashboardOfAddresses(t *testing.T) {
 	b.shows("#addresses", "front held 192.0.2.100 n2")
 	b.shows("#services", "web healthy 1 / 1 192.0.2.100:443→80/tcp")
 	b.click("#addresses a")
-	b.shows("#details", "Holder n2 Interface eth0 .* node.role==worker .* web .* holder=n2")
+	b.shows("#details", "Holder n2 Interface eth0 .* node.role==worker .* web .* taken by n2")
 	c.succeeds(c.Kill("n2"))
 	b.shows("#problems", "address front .* Fix: ")
 	b.shows("#addresses", "front no holder")
