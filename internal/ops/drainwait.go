@@ -53,8 +53,10 @@ func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error
 		var awaited []string
 		for _, id := range slices.Sorted(maps.Keys(d.services)) {
 			what, err := d.awaits(ctx, c, id)
+			removed := status.Code(err) == codes.NotFound
+			moved := err == nil && what == ""
 			switch {
-			case status.Code(err) == codes.NotFound || err == nil && what == "":
+			case removed || moved:
 				delete(d.services, id)
 			case err != nil:
 				return err

@@ -30,7 +30,8 @@ func (s *service) trim(slots []*slot) {
 		}
 		first, from := keptHistory(ended, room)
 		for i, t := range ended {
-			if i < from && t != first || t.Desired == swarmnet.DesireRemove {
+			surplus := i < from && t != first
+			if surplus || t.Desired == swarmnet.DesireRemove {
 				s.d.Do(state.RemoveTask{ID: t.ID})
 			}
 		}

@@ -17,14 +17,15 @@ func failedByNode(t *swarmnet.Task) bool {
 // mayHaveBegun reports whether containerd may have started the command of a rejected task before it fell silent.
 func mayHaveBegun(t *swarmnet.Task) bool {
 	why := t.Status.Why()
-	return why.Code == swarmnet.CauseContainerd || why.Code == swarmnet.CauseStuck && why.Subject == ""
+	stuckInRuntime := why.Code == swarmnet.CauseStuck && why.Subject == ""
+	return why.Code == swarmnet.CauseContainerd || stuckInRuntime
 }
 
 // excused reports whether the failure of a task does not count, and another node gets a try. slot has all tasks of its
 // slot. A second failure on one node counts, because the scheduler has found no better.
 func excused(slot []*swarmnet.Task, t *swarmnet.Task) bool {
-	runsOnce := t.Spec.Restart.Condition == swarmnet.RestartNone
-	if !failedByNode(t) || runsOnce && mayHaveBegun(t) {
+	mustNotRepeat := t.Spec.Restart.Condition == swarmnet.RestartNone && mayHaveBegun(t)
+	if !failedByNode(t) || mustNotRepeat {
 		return false
 	}
 	var tried []swarmnet.NodeID

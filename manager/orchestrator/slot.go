@@ -82,7 +82,8 @@ func (s *service) stays(old *swarmnet.Task) bool {
 	if s.drained(old) && (s.runsAlone(old) || s.hurried) {
 		return false
 	}
-	return s.roll.order == swarmnet.StartFirst || s.Spec.Task.Container != nil && s.d.View().Prepares(*s.node(old.Node))
+	pullsFirst := s.Spec.Task.Container != nil && s.d.View().Prepares(*s.node(old.Node))
+	return s.roll.order == swarmnet.StartFirst || pullsFirst
 }
 
 // first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
