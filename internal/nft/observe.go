@@ -152,8 +152,23 @@ func (c *Conn) observeSets(t *Table) error {
 	return nil
 }
 
+// observeElems reads the elements of a set. The kernel resumes a long dump at a position in the set's hash table, which
+// it resizes in the background after a transaction. Such a dump repeats an element for each one that it leaves out, and
+// nothing else reveals the gap.
 func (c *Conn) observeElems(t *Table, s Set) error {
-	return c.ask(unix.NFT_MSG_GETSETELEM, unix.NLM_F_DUMP, t.Family, func(body []byte) {
+	for range attempts {
+		clear(s.Elems)
+		listed, err := c.dumpElems(t, s)
+		if err != nil || listed == len(s.Elems) {
+			return err
+		}
+	}
+	return fmt.Errorf("set %s keeps changing", s.Name)
+}
+
+// dumpElems adds the elements of one dump to s, and returns their number, including repetitions.
+func (c *Conn) dumpElems(t *Table, s Set) (listed int, err error) {
+	err = c.ask(unix.NFT_MSG_GETSETELEM, unix.NLM_F_DUMP, t.Family, func(body []byte) {
 		nl.EachAttr(nl.Nested(body, unix.NFTA_SET_ELEM_LIST_ELEMENTS), func(_ uint16, e []byte) {
 			var key, data string
 			nl.EachAttr(e, func(typ uint16, v []byte) {
@@ -165,8 +180,10 @@ func (c *Conn) observeElems(t *Table, s Set) error {
 				}
 			})
 			s.Elems[key] = data
+			listed++
 		})
 	}, text(unix.NFTA_SET_ELEM_LIST_TABLE, t.Name), text(unix.NFTA_SET_ELEM_LIST_SET, s.Name))
+	return listed, err
 }
 
 // value returns the data of an NFTA_DATA_* attribute: octets, or the chain of a jump.
