@@ -142,6 +142,13 @@ func TestManualLinks(t *testing.T) {
 	pages = append(pages, "../ARCHITECTURE.md", "../CONTRIBUTING.md", "../e2e/README.md", "../bench/RESULTS.md",
 		"../manager/raftnode/DESIGN.md")
 	link := regexp.MustCompile(`\]\(([^)#]*)#?([^)]*)\)`)
+	headings := map[string][]string{}
+	hasHeading := func(page, name string) bool {
+		if headings[page] == nil {
+			headings[page] = anchors(t, page)
+		}
+		return slices.Contains(headings[page], name)
+	}
 	for _, page := range pages {
 		_, text, err := manual.Read(page)
 		if err != nil {
@@ -154,7 +161,7 @@ func TestManualLinks(t *testing.T) {
 			target := filepath.Join(filepath.Dir(page), cmp.Or(m[1], filepath.Base(page)))
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s links to %s: %v", page, m[1], err)
-			} else if m[2] != "" && !slices.Contains(anchors(t, target), m[2]) {
+			} else if m[2] != "" && !hasHeading(target, m[2]) {
 				t.Errorf("%s links to %s#%s: there is no such heading", page, m[1], m[2])
 			}
 		}
