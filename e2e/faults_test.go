@@ -139,8 +139,7 @@ func TestE2EDoctorNamesEachFault(t *testing.T) {
 }
 
 func TestE2EDoctorNamesFaults(t *testing.T) {
-	long(t)
-	t.Parallel()
+	slow(t, 120)
 	lengthy := func(f fault) bool { return !f.quick }
 	t.Run("services at once", func(t *testing.T) {
 		t.Parallel()

@@ -127,6 +127,7 @@ func (f *frontClients) goOn(after string) {
 
 // No request fails and no connection ends in planned moves, or while the holder's daemon restarts.
 func TestE2EFloatingKeepsConnections(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := withFront(t, 1, 2)
 	for _, n := range three { // a former holder would route to the new one, and so hide a missing announcement

@@ -38,7 +38,7 @@ func TestContainersOfDockersPage(t *testing.T) {
 
 // TestContainersOfDockersPageByDocker types the same commands for the docker CLI.
 func TestContainersOfDockersPageByDocker(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t, "docker")
 	const check = "--health-cmd 'wget -qO- http://127.0.0.1' --health-interval 1s"
 	dockersPage(t, dialect{dockerAPI + "docker ", whoamiImage, check, "--update-monitor 1ms", true})
@@ -158,7 +158,7 @@ func TestContainersThroughFailures(t *testing.T) {
 
 // TestContainersNoFailedRequest sends at least 5,000 requests for each event. `make flood` sends 100,000.
 func TestContainersNoFailedRequest(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t)
 	t.Setenv("SWARMNET_RATE", fmt.Sprint(number("SWARMNET_RATE", labtest.Load(2500))))
 	t.Setenv("SWARMNET_REQUESTS", fmt.Sprint(number("SWARMNET_REQUESTS", 2500)))

@@ -97,6 +97,7 @@ func (c cluster) awaitSpread(node string, port, tasks int) {
 }
 
 func TestE2EDeadDataPath(t *testing.T) {
+	long(t)
 	t.Parallel()
 	needs.Programs(t, "nft", "curl")
 	c := clusterWithFlags(t, "--metrics-addr", "127.0.0.1:9747")

@@ -61,6 +61,7 @@ func (p piping) failsIfTheDaemonStops(size int) {
 }
 
 func TestE2EAttachedOutputIsLossless(t *testing.T) {
+	long(t)
 	t.Parallel()
 	p := hosts(t, 1).piping("swarmnet", "--")
 	p.losesNothing()
@@ -70,7 +71,7 @@ func TestE2EAttachedOutputIsLossless(t *testing.T) {
 }
 
 func TestContainersLoseNoAttachedOutput(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	all := hosts(t, 1).containerPipings()

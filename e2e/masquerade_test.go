@@ -18,6 +18,7 @@ var masquerades = map[string]string{
 
 // Tasks see their clients and policies hold on hosts that masquerade everything, as VPN gateways and Kind's nodes do.
 func TestE2EHostsThatMasquerade(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for program, script := range masquerades {
 		t.Run(program, func(t *testing.T) {

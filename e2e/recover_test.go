@@ -92,8 +92,7 @@ func TestE2EForceNewCluster(t *testing.T) {
 // TestE2ERestore loses the only manager with its disk, and restores a sealed backup on a fresh host with its address. The worker's published port
 // answers all the while, and the worker follows. Then that manager is lost, too, and the backup is restored at another address.
 func TestE2ERestore(t *testing.T) {
-	long(t)
-	t.Parallel()
+	slow(t, 85)
 	c := hosts(t, 3)
 	c.must("n1", "cluster", "init")
 	token := strings.TrimSpace(c.must("n1", "cluster", "join-token", "-q", "worker"))

@@ -44,6 +44,7 @@ func (c cluster) resolvesIn(box, name, want string) {
 
 // A name server runs in a sandbox and is published, although the host has a stub resolver like systemd-resolved.
 func TestE2ENameServerInASandbox(t *testing.T) {
+	long(t)
 	t.Parallel()
 	needs.Programs(t, "nft")
 	c := hosts(t, 1)

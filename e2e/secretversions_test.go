@@ -43,6 +43,7 @@ func (c cluster) inTask(node, service, script, want string) {
 
 // TestE2ESecretsOfAService follows a secret from its creation through updates, restarts and a restore.
 func TestE2ESecretsOfAService(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c, dir := pairAndSpareHost(t), t.TempDir()
 	c.crashDaemon("n1", "active manager autolock=false", "--audit-log", dir+"/audit", "--log-level", "debug")
