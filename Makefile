@@ -56,7 +56,7 @@ UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
-.PHONY: test-large test-large-path test-oracles race-packages race-program release-program verify apidiff proto fmt clean
+.PHONY: test-large test-large-path test-oracles race-program release-program verify apidiff proto fmt clean
 .PHONY: check test-changed e2e-touched test-namespaces test-simulation help test-extra test-fresh e2e-sample e2e-vm-datapath
 all: build
 
@@ -136,8 +136,8 @@ test-full test-long: ## for a release: all slow tests
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
-test-simulation: ## the first eighty seeds of the simulation, and its cluster of twenty nodes
-	$(TEST) -run "CutAndHeal|Safe|LargeCluster" -skip /others ./internal/testing/simulation $(REPORT)
+test-simulation: ## the first twelve seeds of each simulation, and a cluster of twenty nodes
+	$(TEST) -run "CutAndHeal|Safe|LargeCluster" ./internal/testing/simulation -seeds=12 $(REPORT)
 test-seeds: ## the simulations and random sequences, with new seeds
 	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 $(THEN) \
 	  $(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/{changes,outbound} ./manager/raftnode $(LAST); } | $(CHECK)
@@ -155,14 +155,11 @@ test-oracles: ## compare the Compose reader with Docker's
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./gossip/member ./manager/dispatcher
 RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES)),$(UNIT))
-# test-race takes the packages of the daemon that start goroutines, and race-packages compiles them ahead of it.
-# e2e-race has the command line.
+# test-race takes the packages of the daemon that start goroutines. e2e-race has the command line.
 CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir={.cache,cli,testing,tools,e2e,bench} \
   '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
 # These tests only compute, which the race detector makes slow. test-race-full has them.
 ARITHMETIC := ExternalRoots|AllNodesAvoidADeadDataPathInTime
-race-packages:
-	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(CONCURRENT) >/dev/null
 test-race: ## quick unit tests with the race detector
 	{ $(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(THEN) \
 	  $(RACETEST) $(MANY) -short -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) $(LAST); } | $(CHECK)

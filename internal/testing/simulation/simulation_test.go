@@ -26,7 +26,7 @@ var failedOnce = []uint64{
 // enough is the number of failed seeds after which no further ones are started.
 const enough = 3
 
-// few is the number of seeds in CI and for planted bugs. -short runs a fifth of them.
+// few is the number of seeds for planted bugs. -short runs a fifth of them.
 const few = 40
 
 // TestCutAndHeal shows that after any partitions, changes and failures, every node applies the managers' state. The

@@ -43,6 +43,7 @@ var (
 var steps = []step{
 	{target: "e2e-slow", areas: []area{anyCode}},
 	{target: "test-seeds", areas: []area{anyCode}},
+	{target: "test-race", areas: []area{anyCode}},
 	{target: "planted", areas: []area{anyCode}}, // it takes only the bugs of changed packages
 	{target: "e2e-databases", areas: []area{volumes, planners, executors, images, engines}, tier: slowContainers},
 	{target: "e2e-containerd2", areas: []area{executors}, tier: containerd2},
