@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -36,7 +35,7 @@ type Waiting struct {
 // For a job, it returns when the tasks have ended, with an error if one has failed.
 func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) error {
 	err := c.waitForService(ctx, changed, w)
-	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
+	if !isUnanswered(err) {
 		return err
 	}
 	unanswered := status.Convert(err).Proto()
@@ -56,7 +55,7 @@ func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) e
 	var running time.Time // since when all tasks run
 	advice := adviser{c: c, w: w, told: map[string]bool{}}
 	for {
-		s, err := c.Service(ctx, changed.GetId())
+		s, err := poll(ctx, c.Service, changed.GetId())
 		if err != nil {
 			return err
 		}
@@ -104,7 +103,7 @@ func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) e
 			}
 			return nil
 		case state.failedForGood():
-			tasks, err := c.Tasks(ctx, TaskSource{Service: string(s.ID)})
+			tasks, err := poll(ctx, c.Tasks, TaskSource{Service: string(s.ID)})
 			if err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -26,9 +27,12 @@ func TestWaitWithoutAnAnswerSaysThatTheChangeIsStored(t *testing.T) {
 		c := Client{Dial: func(context.Context) (grpc.ClientConnInterface, error) {
 			return nil, status.Error(code, "cause")
 		}}
-		if err := c.WaitForService(t.Context(), changed, Waiting{}); status.Code(err) != code || Message(err) != want {
-			t.Errorf("got %v, want %s with %q", err, code, want)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			err := c.WaitForService(t.Context(), changed, Waiting{})
+			if status.Code(err) != code || Message(err) != want {
+				t.Errorf("got %v, want %s with %q", err, code, want)
+			}
+		})
 	}
 }
 
