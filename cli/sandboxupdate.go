@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/swarmnet/swarmnet/cli/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -61,7 +62,7 @@ func sandboxChange(f *pflag.FlagSet) (*pb.UpdateSandboxRequest, error) {
 }
 
 // limitFlag returns the value of a flag, or nil if it was not given.
-func limitFlag(f *pflag.Flag, read func(string) (uint64, error)) (*uint64, error) {
+func limitFlag(f *pflag.Flag, read func(string) (uint64, error)) (*wrapperspb.UInt64Value, error) {
 	if !f.Changed {
 		return nil, nil
 	}
@@ -69,5 +70,5 @@ func limitFlag(f *pflag.Flag, read func(string) (uint64, error)) (*uint64, error
 	if err != nil {
 		return nil, fmt.Errorf("--%s %q: %w", f.Name, f.Value, err)
 	}
-	return &n, nil
+	return wrapperspb.UInt64(n), nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
@@ -77,9 +78,9 @@ func (s *localServer) update(ctx context.Context, a *agent.Agent, req *pb.Update
 func updatedSpec(old swarmnet.SandboxSpec, req *pb.UpdateSandboxRequest) (spec swarmnet.SandboxSpec, err error) {
 	spec = old
 	limits := &spec.Task.Resources.Limits
-	limits.NanoCPUs = *cmp.Or(req.NanoCpus, &limits.NanoCPUs)
-	limits.MemoryBytes = *cmp.Or(req.MemoryBytes, &limits.MemoryBytes)
-	limits.Pids = *cmp.Or(req.Pids, &limits.Pids)
+	limits.NanoCPUs = cmp.Or(req.NanoCpus, wrapperspb.UInt64(limits.NanoCPUs)).GetValue()
+	limits.MemoryBytes = cmp.Or(req.MemoryBytes, wrapperspb.UInt64(limits.MemoryBytes)).GetValue()
+	limits.Pids = cmp.Or(req.Pids, wrapperspb.UInt64(limits.Pids)).GetValue()
 	if req.GetRestart() != "" {
 		spec.Task.Restart, spec.StartWithDaemon, err = parse.Restart(req.GetRestart())
 		spec.Task.Restart.Delay = old.Task.Restart.Delay

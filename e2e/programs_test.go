@@ -75,7 +75,7 @@ func TestE2EPrograms(t *testing.T) {
 func TestE2EOldPrograms(t *testing.T) {
 	slow(t, 80)
 	if os.Getenv("SWARMNET_OLD") == "" {
-		t.Skip("SWARMNET_OLD names no old version: make e2e-long builds it")
+		t.Skip("SWARMNET_OLD names no old version: make e2e-slow builds it")
 	}
 	oldTree := filepath.Join(os.Getenv("SWARMNET_OLD"), "../..")
 	sources, err := filepath.Abs("testdata/oldclient")

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/moby/moby/api/types/container"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -20,8 +21,8 @@ func (c *call) updateContainer(api nodeAPI, b box) error {
 		return err
 	}
 	_, err = api.UpdateSandbox(c.ctx, &pb.UpdateSandboxRequest{
-		Ref: string(b.ID), NanoCpus: u.NanoCPUs, MemoryBytes: u.MemoryBytes, Pids: u.Pids, Restart: u.Restart,
-		DockerForm: u.Form,
+		Ref: string(b.ID), Restart: u.Restart, DockerForm: u.Form,
+		NanoCpus: limitToProto(u.NanoCPUs), MemoryBytes: limitToProto(u.MemoryBytes), Pids: limitToProto(u.Pids),
 	})
 	if err != nil {
 		return err
@@ -30,4 +31,11 @@ func (c *call) updateContainer(api nodeAPI, b box) error {
 		warnings = append(warnings, n.Field+": "+n.Text)
 	}
 	return c.reply(http.StatusOK, container.UpdateResponse{Warnings: warnings})
+}
+
+func limitToProto(limit *uint64) *wrapperspb.UInt64Value {
+	if limit == nil {
+		return nil
+	}
+	return wrapperspb.UInt64(*limit)
 }

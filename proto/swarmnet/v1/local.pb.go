@@ -11,6 +11,7 @@ import (
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	wrapperspb "google.golang.org/protobuf/types/known/wrapperspb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -1857,11 +1858,11 @@ type UpdateSandboxRequest struct {
 	// Reference to the sandbox.
 	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	// As in Limits.
-	NanoCpus *uint64 `protobuf:"varint,2,opt,name=nano_cpus,json=nanoCpus,proto3,oneof" json:"nano_cpus,omitempty"`
+	NanoCpus *wrapperspb.UInt64Value `protobuf:"bytes,2,opt,name=nano_cpus,json=nanoCpus,proto3" json:"nano_cpus,omitempty"`
 	// As in Limits.
-	MemoryBytes *uint64 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3,oneof" json:"memory_bytes,omitempty"`
+	MemoryBytes *wrapperspb.UInt64Value `protobuf:"bytes,3,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// As in Limits.
-	Pids *uint64 `protobuf:"varint,4,opt,name=pids,proto3,oneof" json:"pids,omitempty"`
+	Pids *wrapperspb.UInt64Value `protobuf:"bytes,4,opt,name=pids,proto3" json:"pids,omitempty"`
 	// Restart policy: "no", "on-failure", "on-failure:N", "always" or "unless-stopped".
 	Restart string `protobuf:"bytes,5,opt,name=restart,proto3" json:"restart,omitempty"`
 	// Additions to SandboxSpec.docker_form.
@@ -1907,25 +1908,25 @@ func (x *UpdateSandboxRequest) GetRef() string {
 	return ""
 }
 
-func (x *UpdateSandboxRequest) GetNanoCpus() uint64 {
-	if x != nil && x.NanoCpus != nil {
-		return *x.NanoCpus
+func (x *UpdateSandboxRequest) GetNanoCpus() *wrapperspb.UInt64Value {
+	if x != nil {
+		return x.NanoCpus
 	}
-	return 0
+	return nil
 }
 
-func (x *UpdateSandboxRequest) GetMemoryBytes() uint64 {
-	if x != nil && x.MemoryBytes != nil {
-		return *x.MemoryBytes
+func (x *UpdateSandboxRequest) GetMemoryBytes() *wrapperspb.UInt64Value {
+	if x != nil {
+		return x.MemoryBytes
 	}
-	return 0
+	return nil
 }
 
-func (x *UpdateSandboxRequest) GetPids() uint64 {
-	if x != nil && x.Pids != nil {
-		return *x.Pids
+func (x *UpdateSandboxRequest) GetPids() *wrapperspb.UInt64Value {
+	if x != nil {
+		return x.Pids
 	}
-	return 0
+	return nil
 }
 
 func (x *UpdateSandboxRequest) GetRestart() string {
@@ -3407,7 +3408,7 @@ var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
-	"\x17swarmnet/v1/local.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x17swarmnet/v1/files.proto\x1a\x19swarmnet/v1/objects.proto\"\r\n" +
+	"\x17swarmnet/v1/local.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x17swarmnet/v1/files.proto\x1a\x19swarmnet/v1/objects.proto\"\r\n" +
 	"\vDiffRequest\"\x0f\n" +
 	"\rDoctorRequest\"B\n" +
 	"\x0eDoctorResponse\x120\n" +
@@ -3548,19 +3549,15 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\"<\n" +
 	"\x14RenameSandboxRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\xf4\x01\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\x97\x02\n" +
 	"\x14UpdateSandboxRequest\x12\x10\n" +
-	"\x03ref\x18\x01 \x01(\tR\x03ref\x12 \n" +
-	"\tnano_cpus\x18\x02 \x01(\x04H\x00R\bnanoCpus\x88\x01\x01\x12&\n" +
-	"\fmemory_bytes\x18\x03 \x01(\x04H\x01R\vmemoryBytes\x88\x01\x01\x12\x17\n" +
-	"\x04pids\x18\x04 \x01(\x04H\x02R\x04pids\x88\x01\x01\x12\x18\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\x129\n" +
+	"\tnano_cpus\x18\x02 \x01(\v2\x1c.google.protobuf.UInt64ValueR\bnanoCpus\x12?\n" +
+	"\fmemory_bytes\x18\x03 \x01(\v2\x1c.google.protobuf.UInt64ValueR\vmemoryBytes\x120\n" +
+	"\x04pids\x18\x04 \x01(\v2\x1c.google.protobuf.UInt64ValueR\x04pids\x12\x18\n" +
 	"\arestart\x18\x05 \x01(\tR\arestart\x12%\n" +
 	"\vdocker_form\x18\x06 \x01(\tB\x04ص\x18\x01R\n" +
-	"dockerFormB\f\n" +
-	"\n" +
-	"_nano_cpusB\x0f\n" +
-	"\r_memory_bytesB\a\n" +
-	"\x05_pids\"A\n" +
+	"dockerForm\"A\n" +
 	"\vTopResponse\x122\n" +
 	"\tprocesses\x18\x01 \x03(\v2\x14.swarmnet.v1.ProcessR\tprocesses\"\"\n" +
 	"\fStatsRequest\x12\x12\n" +
@@ -3780,29 +3777,30 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),    // 50: google.protobuf.Timestamp
 	(*SandboxSpec)(nil),              // 51: swarmnet.v1.SandboxSpec
 	(*Sandbox)(nil),                  // 52: swarmnet.v1.Sandbox
-	(*NetworkAttachment)(nil),        // 53: swarmnet.v1.NetworkAttachment
-	(*Endpoint)(nil),                 // 54: swarmnet.v1.Endpoint
-	(*CreateNetworkRequest)(nil),     // 55: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 56: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 57: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 58: swarmnet.v1.EventsRequest
-	(*FileRef)(nil),                  // 59: swarmnet.v1.FileRef
-	(*WriteFilesRequest)(nil),        // 60: swarmnet.v1.WriteFilesRequest
-	(*ContainerSizesRequest)(nil),    // 61: swarmnet.v1.ContainerSizesRequest
-	(*TagImageRequest)(nil),          // 62: swarmnet.v1.TagImageRequest
-	(*SaveImagesRequest)(nil),        // 63: swarmnet.v1.SaveImagesRequest
-	(*CaptureRequest)(nil),           // 64: swarmnet.v1.CaptureRequest
-	(*Network)(nil),                  // 65: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 66: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 67: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 68: swarmnet.v1.Event
-	(*FileStat)(nil),                 // 69: swarmnet.v1.FileStat
-	(*TarChunk)(nil),                 // 70: swarmnet.v1.TarChunk
-	(*WriteFilesResponse)(nil),       // 71: swarmnet.v1.WriteFilesResponse
-	(*ContainerSizesResponse)(nil),   // 72: swarmnet.v1.ContainerSizesResponse
-	(*TagImageResponse)(nil),         // 73: swarmnet.v1.TagImageResponse
-	(*NodeDiff)(nil),                 // 74: swarmnet.v1.NodeDiff
-	(*CaptureChunk)(nil),             // 75: swarmnet.v1.CaptureChunk
+	(*wrapperspb.UInt64Value)(nil),   // 53: google.protobuf.UInt64Value
+	(*NetworkAttachment)(nil),        // 54: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                 // 55: swarmnet.v1.Endpoint
+	(*CreateNetworkRequest)(nil),     // 56: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),      // 57: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                // 58: swarmnet.v1.ObjectRef
+	(*EventsRequest)(nil),            // 59: swarmnet.v1.EventsRequest
+	(*FileRef)(nil),                  // 60: swarmnet.v1.FileRef
+	(*WriteFilesRequest)(nil),        // 61: swarmnet.v1.WriteFilesRequest
+	(*ContainerSizesRequest)(nil),    // 62: swarmnet.v1.ContainerSizesRequest
+	(*TagImageRequest)(nil),          // 63: swarmnet.v1.TagImageRequest
+	(*SaveImagesRequest)(nil),        // 64: swarmnet.v1.SaveImagesRequest
+	(*CaptureRequest)(nil),           // 65: swarmnet.v1.CaptureRequest
+	(*Network)(nil),                  // 66: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 67: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 68: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 69: swarmnet.v1.Event
+	(*FileStat)(nil),                 // 70: swarmnet.v1.FileStat
+	(*TarChunk)(nil),                 // 71: swarmnet.v1.TarChunk
+	(*WriteFilesResponse)(nil),       // 72: swarmnet.v1.WriteFilesResponse
+	(*ContainerSizesResponse)(nil),   // 73: swarmnet.v1.ContainerSizesResponse
+	(*TagImageResponse)(nil),         // 74: swarmnet.v1.TagImageResponse
+	(*NodeDiff)(nil),                 // 75: swarmnet.v1.NodeDiff
+	(*CaptureChunk)(nil),             // 76: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
@@ -3818,116 +3816,119 @@ var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	51, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
 	52, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
 	49, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
-	30, // 13: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
-	29, // 14: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
-	50, // 15: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
-	49, // 16: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
-	50, // 17: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	49, // 18: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	53, // 19: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	36, // 20: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
-	39, // 21: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
-	39, // 22: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
-	36, // 23: swarmnet.v1.PreparedExec.start:type_name -> swarmnet.v1.ExecStart
-	41, // 24: swarmnet.v1.PreparedExec.exit:type_name -> swarmnet.v1.ExecExit
-	39, // 25: swarmnet.v1.ResizeExecRequest.size:type_name -> swarmnet.v1.WindowSize
-	41, // 26: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	51, // 27: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	52, // 28: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
-	54, // 29: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	6,  // 30: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
-	8,  // 31: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
-	10, // 32: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
-	12, // 33: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
-	14, // 34: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	55, // 35: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	56, // 36: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	57, // 37: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	57, // 38: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	18, // 39: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	19, // 40: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	57, // 41: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	57, // 42: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	21, // 43: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	21, // 44: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	22, // 45: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	23, // 46: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
-	24, // 47: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	25, // 48: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
-	27, // 49: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	57, // 50: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	35, // 51: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	31, // 52: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	42, // 53: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	44, // 54: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	57, // 55: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	33, // 56: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	34, // 57: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	35, // 58: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	36, // 59: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
-	57, // 60: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
-	38, // 61: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
-	58, // 62: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	16, // 63: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	59, // 64: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
-	59, // 65: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
-	60, // 66: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
-	61, // 67: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
-	62, // 68: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
-	63, // 69: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
-	1,  // 70: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 71: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 72: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	64, // 73: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
-	7,  // 74: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 75: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 76: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 77: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 78: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	65, // 79: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	66, // 80: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	65, // 81: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	67, // 82: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	52, // 83: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	20, // 84: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	52, // 85: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 86: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 87: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 88: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 89: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 90: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 91: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 92: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
-	28, // 93: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	26, // 94: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	40, // 95: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	32, // 96: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	43, // 97: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	45, // 98: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	52, // 99: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 100: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	52, // 101: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	40, // 102: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	37, // 103: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 104: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 105: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
-	68, // 106: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 107: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	69, // 108: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
-	70, // 109: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
-	71, // 110: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
-	72, // 111: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
-	73, // 112: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
-	70, // 113: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
-	2,  // 114: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	74, // 115: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 116: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	75, // 117: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
-	74, // [74:118] is the sub-list for method output_type
-	30, // [30:74] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	53, // 13: swarmnet.v1.UpdateSandboxRequest.nano_cpus:type_name -> google.protobuf.UInt64Value
+	53, // 14: swarmnet.v1.UpdateSandboxRequest.memory_bytes:type_name -> google.protobuf.UInt64Value
+	53, // 15: swarmnet.v1.UpdateSandboxRequest.pids:type_name -> google.protobuf.UInt64Value
+	30, // 16: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
+	29, // 17: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
+	50, // 18: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	49, // 19: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	50, // 20: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	49, // 21: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	54, // 22: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	36, // 23: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
+	39, // 24: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
+	39, // 25: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
+	36, // 26: swarmnet.v1.PreparedExec.start:type_name -> swarmnet.v1.ExecStart
+	41, // 27: swarmnet.v1.PreparedExec.exit:type_name -> swarmnet.v1.ExecExit
+	39, // 28: swarmnet.v1.ResizeExecRequest.size:type_name -> swarmnet.v1.WindowSize
+	41, // 29: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
+	51, // 30: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	52, // 31: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
+	55, // 32: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	6,  // 33: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
+	8,  // 34: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
+	10, // 35: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
+	12, // 36: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
+	14, // 37: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
+	56, // 38: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	57, // 39: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	58, // 40: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	58, // 41: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	18, // 42: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	19, // 43: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	58, // 44: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	58, // 45: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	21, // 46: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	21, // 47: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	22, // 48: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	23, // 49: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
+	24, // 50: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	25, // 51: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
+	27, // 52: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	58, // 53: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	35, // 54: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	31, // 55: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	42, // 56: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	44, // 57: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	58, // 58: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	33, // 59: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	34, // 60: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	35, // 61: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	36, // 62: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
+	58, // 63: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
+	38, // 64: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
+	59, // 65: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 66: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	60, // 67: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
+	60, // 68: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
+	61, // 69: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
+	62, // 70: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
+	63, // 71: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
+	64, // 72: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
+	1,  // 73: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 74: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 75: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	65, // 76: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
+	7,  // 77: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 78: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 79: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 80: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 81: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	66, // 82: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	67, // 83: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	66, // 84: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	68, // 85: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	52, // 86: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	20, // 87: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	52, // 88: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 89: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 90: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 91: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 92: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 93: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 94: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 95: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
+	28, // 96: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	26, // 97: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	40, // 98: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	32, // 99: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	43, // 100: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	45, // 101: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	52, // 102: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 103: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	52, // 104: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	40, // 105: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	37, // 106: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 107: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 108: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	69, // 109: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 110: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	70, // 111: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
+	71, // 112: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
+	72, // 113: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
+	73, // 114: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
+	74, // 115: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
+	71, // 116: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
+	2,  // 117: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	75, // 118: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 119: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	76, // 120: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
+	77, // [77:121] is the sub-list for method output_type
+	33, // [33:77] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_local_proto_init() }
@@ -3940,7 +3941,6 @@ func file_swarmnet_v1_local_proto_init() {
 	file_swarmnet_v1_control_proto_init()
 	file_swarmnet_v1_files_proto_init()
 	file_swarmnet_v1_objects_proto_init()
-	file_swarmnet_v1_local_proto_msgTypes[25].OneofWrappers = []any{}
 	file_swarmnet_v1_local_proto_msgTypes[35].OneofWrappers = []any{
 		(*ExecRequest_Start)(nil),
 		(*ExecRequest_Stdin)(nil),
