@@ -416,6 +416,12 @@ packet leaves the node, so its connections hang at the other end.`,
 ICMP error. 1500 restores the link, and so does a reboot of the node.`,
 		example: `  swarmnet lab narrow n2 1300`,
 	},
+	"lab slow": {
+		long: `Delay all packets on the link of a node or home, by half of the round trip in each direction. With
+--upload, packets also wait in a queue, as in a DSL router. A round trip of 0 alone restores the link.`,
+		example: `  swarmnet lab slow n2 900ms
+  swarmnet lab slow n2 30ms --upload 2mbit`,
+	},
 	"lab renumber": {
 		long:    `Give the router of a home another public address. It forgets all connections.`,
 		example: `  swarmnet lab up --home n4 && swarmnet lab renumber home1`,

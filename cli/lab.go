@@ -62,6 +62,7 @@ func (a *app) labCmd() *cobra.Command {
 		start,
 		one("cut", "Drop all packets on the link of a node or home", func(_ context.Context, l *lab.Lab, node string) error { return l.Cut(node) }),
 		a.labNarrowCmd(&name),
+		labSlowCmd(&name),
 		a.labLoadCmd(&name),
 		a.labDashboardCmd(&name),
 		heal, renumber,
@@ -144,7 +145,9 @@ func (a *app) labUpCmd(name *string) *cobra.Command {
 	cmd.Flags().StringSliceVar(&c.NAT, "nat", nil, "put all nodes behind 1:1 NAT, or with --nat=n2,n3 only those")
 	cmd.Flags().Lookup("nat").NoOptDefVal = lab.AllNodes
 	cmd.Flags().StringArrayVar(&homes, "home", nil,
-		"put workers behind a home router: n4,n5, or n4,n5:random for random ports (repeatable)")
+		"put workers behind a home router: n4,n5; append :random for random ports, :pppoe for an MTU of 1492 (repeatable)")
+	cmd.Flags().BoolVar(&c.Cloud, "cloud", false, "give the nodes private /32 addresses behind 1:1 NAT, as in a cloud")
+	cmd.Flags().DurationVar(&c.Line.RoundTrip, "round-trip", 0, "delay the lines of the homes and of the other workers")
 	cmd.Flags().StringVar(&c.Balancer, "balancer", "", "load balancer of every daemon: auto, ipvs or nft")
 	cmd.Flags().BoolVar(&c.Containerd, "containerd", false,
 		"run containerd on every node, with the image "+lab.WhoamiImage+" (needs root)")

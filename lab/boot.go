@@ -23,7 +23,7 @@ const nodeFlags = unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWNET | uni
 func (s *supervisor) bootProcess(name string, n *node) error {
 	arg, err := json.Marshal(initSpec{
 		Dir: s.Dir, Name: name, Binary: s.Binary, Underlay: s.Underlay, NAT: behindNAT(s.NAT, name), Unmapped: s.Unmapped,
-		Homes: s.Homes,
+		Homes: s.Homes, Cloud: s.inCloud(name),
 	})
 	if err != nil {
 		return err
@@ -70,8 +70,8 @@ func (s *supervisor) plug(name string, n *node, pid int, sync net.Conn) error {
 		return err
 	}
 	defer ns.Close()
-	if behindNAT(s.NAT, name) {
-		n.gateway, err = s.links.createGateway(name, ns)
+	if s.inCloud(name) || behindNAT(s.NAT, name) {
+		n.gateway, err = s.links.createGateway(name, ns, s.inCloud(name))
 	} else {
 		err = s.links.createVeth(name, underlayDevice, underlayMAC(name), ns)
 	}
@@ -82,7 +82,7 @@ func (s *supervisor) plug(name string, n *node, pid int, sync net.Conn) error {
 		return err
 	}
 	if !n.cut {
-		if err := s.links.setMaster(name, s.switchOf(name)); err != nil {
+		if err := s.links.setMaster(name, s.portOf(name)); err != nil {
 			return err
 		}
 	}

@@ -29,6 +29,11 @@ type Config struct {
 	Balancer string // load balancer of every daemon
 	// Homes are LANs of workers behind routers. With any, all networks are encrypted.
 	Homes []Home
+	// Cloud puts all nodes outside homes into a private network. Each has its CloudAddr as a /32, and its Addr by 1:1
+	// NAT. They advertise the private address, unless NAT lists them or the lab has homes.
+	Cloud bool
+	// Line is the link of each home, and of each other worker.
+	Line Line
 	// InitArgs are additional arguments of `cluster init`.
 	InitArgs []string
 	// Binary is the swarmnet program for the nodes. The default is the running program.
@@ -62,12 +67,18 @@ func (c Config) withDefaults() (Config, error) {
 	if err := c.checkNAT(); err != nil {
 		return c, err
 	}
+	if err := c.Line.check(); err != nil {
+		return c, err
+	}
 	c, err := c.withHomes()
 	if err != nil {
 		return c, err
 	}
 	if c.Managers == 0 {
 		c.Managers = 3
+	}
+	if c.Cloud && len(c.Homes) > 0 && !c.NoCluster {
+		c.NAT = c.outsideHomes()
 	}
 	switch {
 	case c.Managers < 1 || c.Workers < 0:

@@ -2,7 +2,6 @@ package lab
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -71,10 +70,13 @@ func (n *nodeInit) forkDaemon(binary string, args []string) (<-chan struct{}, er
 		return nil, err
 	}
 	defer null.Close()
-	_, private := homeOf(n.Homes, n.Name)
-	argv := append([]string{binary, "daemon",
-		"--data-dir", filepath.Join(nodeDir(n.Dir, n.Name), "data"), "--run-dir", runDir,
-		"--advertise-addr", cmp.Or(private, n.Addr(n.Name)).String()}, args...)
+	argv := []string{binary, "daemon", "--data-dir", filepath.Join(nodeDir(n.Dir, n.Name), "data"), "--run-dir", runDir}
+	home, _ := homeOf(n.Homes, n.Name)
+	private := home != "" || n.Cloud && !n.NAT // the daemon finds its address itself
+	if !private {
+		argv = append(argv, "--advertise-addr", n.Addr(n.Name).String())
+	}
+	argv = append(argv, args...)
 	pid, done, err := n.children.start(binary, argv, &syscall.ProcAttr{
 		Dir: "/", Env: n.daemonEnv(), Files: []uintptr{null.Fd(), log.Fd(), log.Fd()},
 		Sys: &syscall.SysProcAttr{Setsid: true},

@@ -42,8 +42,8 @@ func (l *Lab) populate(ctx context.Context, c Config) error {
 			return err
 		}
 	}
-	if c.NoCluster {
-		return nil
+	if err := l.slowLines(c, names[c.Managers:]); err != nil || c.NoCluster {
+		return err
 	}
 	var g errgroup.Group
 	for _, name := range names {

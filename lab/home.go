@@ -25,23 +25,48 @@ type Home struct {
 	Nodes []string
 	// RandomPorts gives each connection a random port, so other homes need a relay.
 	RandomPorts bool
+	// PPPoE limits packets to 1492 bytes in both directions. The router reports larger ones by ICMP.
+	PPPoE bool `json:",omitempty"`
 }
+
+const pppoeMTU = 1492
 
 // maxHomeNodes leaves room on the underlay for the routers' second addresses.
 const maxHomeNodes = 100
 
 var routerPrefix = netip.MustParsePrefix("192.168.1.1/24")
 
-// ParseHome reads NODE[,NODE…][:random].
+// ParseHome reads NODE[,NODE…][:random][:pppoe].
 func ParseHome(text string) (Home, error) {
-	list, random := strings.CutSuffix(text, ":random")
-	h := Home{strings.Split(list, ","), random}
+	invalid := fmt.Errorf("%q is not a home: expected nodes such as n4,n5, n4,n5:random or n4:pppoe", text)
+	words := strings.Split(text, ":")
+	h := Home{Nodes: strings.Split(words[0], ",")}
+	for _, option := range words[1:] {
+		switch option {
+		case "random":
+			h.RandomPorts = true
+		case "pppoe":
+			h.PPPoE = true
+		default:
+			return h, invalid
+		}
+	}
 	for _, node := range h.Nodes {
 		if i, err := nodeIndex(node); err != nil || i == outsideIndex {
-			return h, fmt.Errorf("%q is not a home: expected nodes such as n4,n5 or n4,n5:random", text)
+			return h, invalid
 		}
 	}
 	return h, nil
+}
+
+// outsideHomes returns the nodes that are in no home.
+func (c Config) outsideHomes() (nodes []string) {
+	for i := range c.Managers + c.Workers {
+		if home, _ := homeOf(c.Homes, nodeName(i+1)); home == "" {
+			nodes = append(nodes, nodeName(i+1))
+		}
+	}
+	return nodes
 }
 
 // withHomes adds the workers that the homes name. Unless their number is set, the managers end before the first.
@@ -120,6 +145,18 @@ func (s *supervisor) switchOf(node string) string {
 type router struct {
 	links
 	public, spare netip.Prefix
+	pppoe         bool
+}
+
+// limitPackets sets the MTU of PPPoE on the routes, because a veth would drop larger packets silently.
+func (r *router) limitPackets() error {
+	if !r.pppoe {
+		return nil
+	}
+	return errors.Join(
+		r.addRoute(underlayDevice, nl.Route{Dst: r.public.Masked(), Src: r.public.Addr(), MTU: pppoeMTU}),
+		r.addRoute(insideDevice, nl.Route{Dst: routerPrefix.Masked(), Src: routerPrefix.Addr(), MTU: pppoeMTU}),
+	)
 }
 
 // createHome creates a LAN and its router, which exist until the lab ends.
@@ -132,6 +169,7 @@ func (s *supervisor) createHome(name string, h Home) error {
 	first, _ := nodeIndex(h.Nodes[0])
 	r := &router{
 		public: netip.PrefixFrom(Addr(h.Nodes[0]), 24), spare: netip.PrefixFrom(Addr(nodeName(maxNodes-first)), 24),
+		pppoe: h.PPPoE,
 	}
 	if r.c, err = nl.Open(ns.Path()); err != nil {
 		return err
@@ -144,7 +182,7 @@ func (s *supervisor) createHome(name string, h Home) error {
 		l.createVeth(port, insideDevice, swarmnet.MAC{}, ns), l.up(port), l.setMaster(port, lan),
 		r.up(underlayDevice), r.addAddr(underlayDevice, r.public),
 		r.up(insideDevice), r.addAddr(insideDevice, routerPrefix),
-		r.c.Sysctl("net/ipv4/ip_forward", "1"),
+		r.c.Sysctl("net/ipv4/ip_forward", "1"), r.limitPackets(),
 		nft.With(ns.Path(), &nft.Clocks{}, func(c *nft.Conn) error {
 			_, err := c.Ensure(context.Background(), &nft.Memo{}, h.rules())
 			return err
@@ -168,14 +206,17 @@ func (s *supervisor) doAtHome(q request, r *router) error {
 	case "cut":
 		return s.links.setMaster(q.Node, "")
 	case "heal":
-		return s.links.setMaster(q.Node, bridge)
+		return s.links.setMaster(q.Node, s.portOf(q.Node))
+	case "slow":
+		return s.slow(q.Node, q.Line)
 	case "narrow":
 		return s.links.setMTU(q.Node, q.MTU)
 	case "renumber":
 		r.public, r.spare = r.spare, r.public
-		return r.on(underlayDevice, func(l nl.Link) error {
+		err := r.on(underlayDevice, func(l nl.Link) error {
 			return errors.Join(r.c.DelAddr(l.Index, r.spare), r.c.AddAddr(l.Index, r.public))
 		})
+		return errors.Join(err, r.limitPackets())
 	}
-	return fmt.Errorf("%s is a router: it can be cut, healed, narrowed and renumbered", q.Node)
+	return fmt.Errorf("%s is a router: it can be cut, healed, narrowed, slowed and renumbered", q.Node)
 }

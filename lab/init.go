@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -22,6 +23,7 @@ type initSpec struct {
 	Binary string
 	Underlay
 	NAT      bool   `json:",omitempty"` // the node is behind NAT
+	Cloud    bool   `json:",omitempty"` // the node is in the cloud
 	Homes    []Home `json:",omitempty"`
 	Unmapped bool   `json:",omitempty"` // see supervisorSpec
 }
@@ -80,11 +82,14 @@ func (n *nodeInit) setUpLinks() error {
 			return err
 		}
 	}
+	if n.Cloud {
+		return links.useGateway(netip.PrefixFrom(CloudAddr(n.Name), 32), cloudGateway)
+	}
 	if n.NAT {
-		return links.useGateway(PrivateAddr(n.Name), gatewayPrefix)
+		return links.useGateway(netip.PrefixFrom(PrivateAddr(n.Name), gatewayPrefix.Bits()), gatewayPrefix.Addr())
 	}
 	if home, addr := homeOf(n.Homes, n.Name); home != "" {
-		return links.useGateway(addr, routerPrefix)
+		return links.useGateway(netip.PrefixFrom(addr, routerPrefix.Bits()), routerPrefix.Addr())
 	}
 	for _, p := range n.prefixes(n.Name) {
 		if err := links.addAddr(underlayDevice, p); err != nil {

@@ -80,7 +80,7 @@ func (l *Lab) startSupervisor(ctx context.Context, c Config) error {
 	access := userns.Of()
 	arg, err := json.Marshal(supervisorSpec{
 		Dir: l.dir, Binary: c.Binary, Underlay: c.Underlay, NAT: c.NAT, Unmapped: access == userns.Unmapped,
-		Homes: c.Homes,
+		Homes: c.Homes, Cloud: c.Cloud,
 	})
 	if err != nil {
 		return err

@@ -87,6 +87,25 @@ func (l *links) setMaster(name, bridge string) error {
 	})
 }
 
+// moveIfPlugged moves an interface to another bridge, if it exists and is the port of one.
+func (l *links) moveIfPlugged(name, bridge string) error {
+	l.mu.Lock()
+	link, there, err := l.c.Link(name)
+	l.mu.Unlock()
+	if err != nil || !there || link.Master == 0 {
+		return err
+	}
+	return l.setMaster(name, bridge)
+}
+
+// addRoute adds a route through an interface, or replaces it.
+func (l *links) addRoute(name string, r nl.Route) error {
+	return l.on(name, func(link nl.Link) error {
+		r.Index = link.Index
+		return l.c.ReplaceStaticRoute(r)
+	})
+}
+
 // setMTU sets the MTU of an interface in octets. The other end of a veth keeps its MTU, and larger packets are
 // silently dropped between them.
 func (l *links) setMTU(name string, mtu int) error {

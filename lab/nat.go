@@ -44,6 +44,9 @@ func (c Config) checkNAT() error {
 	if len(c.NAT) > 0 && c.IPv6 {
 		return errors.New("the lab's NAT translates only IPv4: leave out --nat or IPv6")
 	}
+	if c.Cloud && c.IPv6 {
+		return errors.New("the lab's cloud has only IPv4: leave out --cloud or IPv6")
+	}
 	for _, node := range c.NAT {
 		if i, err := nodeIndex(node); node != AllNodes && (err != nil || i == outsideIndex) {
 			return fmt.Errorf("%q cannot be behind NAT: expected n1, n2, … or %s", node, AllNodes)
@@ -54,13 +57,13 @@ func (c Config) checkNAT() error {
 
 // createGateway connects a node to a new gateway, and that to a port with the node's name. The gateway exists until the
 // returned namespace is closed.
-func (l *links) createGateway(name string, node *netns.Handle) (*netns.Handle, error) {
+func (l *links) createGateway(name string, node *netns.Handle, cloud bool) (*netns.Handle, error) {
 	ns, err := netns.New()
 	if err != nil {
 		return nil, err
 	}
 	if err = l.createVeth(name, underlayDevice, underlayMAC(name), ns); err == nil {
-		err = setUpGateway(ns, name, node)
+		err = setUpGateway(ns, name, node, cloud)
 	}
 	if err != nil {
 		ns.Close()
@@ -69,7 +72,7 @@ func (l *links) createGateway(name string, node *netns.Handle) (*netns.Handle, e
 	return ns, nil
 }
 
-func setUpGateway(ns *netns.Handle, name string, node *netns.Handle) error {
+func setUpGateway(ns *netns.Handle, name string, node *netns.Handle, cloud bool) error {
 	c, err := nl.Open(ns.Path())
 	if err != nil {
 		return err
@@ -79,9 +82,14 @@ func setUpGateway(ns *netns.Handle, name string, node *netns.Handle) error {
 	err = errors.Join(
 		l.createVeth(insideDevice, underlayDevice, swarmnet.MAC{}, node),
 		l.up(underlayDevice), l.addAddr(underlayDevice, netip.PrefixFrom(public, 24)),
-		l.up(insideDevice), l.addAddr(insideDevice, gatewayPrefix),
-		c.Sysctl("net/ipv4/ip_forward", "1"),
+		l.up(insideDevice), c.Sysctl("net/ipv4/ip_forward", "1"),
 	)
+	if cloud {
+		private = CloudAddr(name)
+		err = errors.Join(err, l.routeCloud(private))
+	} else {
+		err = errors.Join(err, l.addAddr(insideDevice, gatewayPrefix))
+	}
 	if err != nil {
 		return err
 	}
@@ -98,17 +106,19 @@ func setUpGateway(ns *netns.Handle, name string, node *netns.Handle) error {
 		chain("in", unix.NF_INET_PRE_ROUTING, nft.DaddrIn(netip.PrefixFrom(public, 32)), nft.DNAT(private.AsSlice())),
 		chain("out", unix.NF_INET_POST_ROUTING, nft.SaddrIn(netip.PrefixFrom(private, 32)), nft.SNATTo(public)),
 	}}
+	if cloud { // packets within the private network keep their source
+		out := &t.Chains[1]
+		out.Rules = slices.Insert(out.Rules, 0, nft.R(nft.INet, nft.DaddrIn(cloudNetwork), nft.Accept()))
+	}
 	_, err = tables.Ensure(context.Background(), &nft.Memo{}, t)
 	return err
 }
 
 // useGateway gives a node behind NAT its private address and its default route.
-func (l *links) useGateway(own netip.Addr, gateway netip.Prefix) error {
-	if err := l.addAddr(underlayDevice, netip.PrefixFrom(own, gateway.Bits())); err != nil {
+func (l *links) useGateway(own netip.Prefix, gateway netip.Addr) error {
+	if err := l.addAddr(underlayDevice, own); err != nil {
 		return err
 	}
-	return l.on(underlayDevice, func(link nl.Link) error {
-		all := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
-		return l.c.ReplaceStaticRoute(nl.Route{Dst: all, Via: gateway.Addr(), Index: link.Index})
-	})
+	all := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+	return l.addRoute(underlayDevice, nl.Route{Dst: all, Via: gateway, Onlink: !own.Contains(gateway)})
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/lab/internal/wireline"
 )
 
 // Names of the hidden commands that start the lab's own processes.
@@ -60,6 +61,7 @@ type supervisorSpec struct {
 	Binary string
 	Underlay
 	NAT      []string `json:",omitempty"`
+	Cloud    bool     `json:",omitempty"`
 	Homes    []Home   `json:",omitempty"`
 	Unmapped bool     `json:",omitempty"` // the lab's user namespace has no users: see userns.Unmapped
 }
@@ -76,6 +78,7 @@ type supervisor struct {
 	mu      sync.Mutex
 	nodes   map[string]*node
 	routers map[string]*router
+	lines   map[string]*wireline.Line
 }
 
 // node is a machine of the lab, which may be off.
@@ -179,6 +182,7 @@ func (s *supervisor) setUp() (*net.UnixListener, error) {
 		return nil, err
 	}
 	s.routers = map[string]*router{}
+	s.lines = map[string]*wireline.Line{}
 	for i, h := range s.Homes {
 		if err := s.createHome(homeName(i), h); err != nil {
 			return nil, fmt.Errorf("the router of %s: %w", homeName(i), err)
@@ -265,6 +269,8 @@ func (s *supervisor) do(q request, r *reply) error {
 		return s.connect(q.Node, n, false)
 	case "heal":
 		return s.connect(q.Node, n, true)
+	case "slow":
+		return s.slow(q.Node, q.Line)
 	case "narrow":
 		if !n.on() {
 			return fmt.Errorf("%s is off: `swarmnet lab start %s` boots it", q.Node, q.Node)
@@ -328,7 +334,7 @@ func (s *supervisor) connect(name string, n *node, join bool) error {
 	}
 	master := ""
 	if join {
-		master = s.switchOf(name)
+		master = s.portOf(name)
 	}
 	return s.links.setMaster(name, master)
 }

@@ -28,6 +28,8 @@ type request struct {
 	Binary string   `json:",omitempty"` // empty: that of the lab
 	// For narrow: the maximum packet size in octets.
 	MTU int `json:",omitempty"`
+	// For slow:
+	Line Line `json:",omitzero"`
 }
 
 // reply is the reply to a request.

@@ -27,6 +27,8 @@ type Route struct {
 	Local  bool         // packets to Dst are delivered locally
 	// Broadcast makes Dst a broadcast address of the link. Such a route belongs in the local table.
 	Broadcast bool `json:",omitempty"`
+	// MTU limits the packets of a new route, unless it is 0. It is not read back.
+	MTU int `json:",omitempty"`
 }
 
 // Routes returns our routes in a table, for both families. Table 0 means the main table.
@@ -173,6 +175,7 @@ func toRoute(r Route) *netlink.Route {
 	default:
 		out.Scope = netlink.SCOPE_LINK
 	}
+	out.MTU = r.MTU
 	if r.Onlink {
 		out.Flags = unix.RTNH_F_ONLINK
 	}

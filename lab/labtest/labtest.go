@@ -93,9 +93,7 @@ func Up(t *testing.T, c lab.Config) *lab.Lab {
 	if c.BootTimeout == 0 {
 		c.BootTimeout = Patience(time.Minute)
 	}
-	if slices.Contains(hostWords(), "nat") {
-		c.NAT = []string{lab.AllNodes}
-	}
+	c = withHosts(c)
 	before := Snapshot(c.Name)
 	l, err := lab.Up(t.Context(), c)
 	if err != nil {
