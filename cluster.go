@@ -151,6 +151,9 @@ type Cluster struct {
 	BudgetFloor uint64 `json:",omitzero"`
 	// LastBackup is the time at which the last backup was completed. It is zero if none is recorded.
 	LastBackup time.Time `json:",omitzero"`
+	// AvoidsNodeNetworks keeps automatic subnets out of the /16 around each private address of a node. It is set in
+	// clusters that were created at LineLevel or later.
+	AvoidsNodeNetworks bool `json:",omitzero"`
 }
 
 // Token returns the join token of a role.

@@ -68,6 +68,8 @@ const (
 	CompatibleLevel = 6
 	// DecisionLevel is the level from which only a recorded decision changes the current copy of a volume.
 	DecisionLevel = 6
+	// LineLevel is the level of NodeDescription.RoundTrip and LocalAddr, and of Cluster.AvoidsNodeNetworks.
+	LineLevel = 6
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -99,7 +99,26 @@ type NodeDescription struct {
 	OutboundOnly bool `json:",omitzero"`
 	// SeenFrom is the source of its session, if a router has translated that to an address which it does not advertise.
 	SeenFrom netip.Addr `json:",omitzero"`
+	// LocalAddr is the address of its interface, if it advertises another one because of 1:1 NAT.
+	LocalAddr netip.Addr `json:",omitzero"`
+	// RoundTrip is the round trip to the manager when its session began. It is 0 if that is too short to affect timeouts.
+	RoundTrip time.Duration `json:",omitzero"`
 }
+
+// MaxRoundTrip is the longest round trip that timeouts allow for.
+const MaxRoundTrip = 3 * time.Second
+
+// ExpectedRoundTrip returns the round trip that timeouts allow for the node's line. An outbound-only node gets at least
+// a second, because an upload can fill the queue of its router faster than any measurement notices.
+func (d NodeDescription) ExpectedRoundTrip() time.Duration {
+	if d.OutboundOnly {
+		return max(d.RoundTrip, time.Second)
+	}
+	return d.RoundTrip
+}
+
+// ConnectGrace returns the time that the node needs for a new connection and a few calls, beyond that on a LAN.
+func (d NodeDescription) ConnectGrace() time.Duration { return 6 * d.ExpectedRoundTrip() }
 
 // VXLANOverhead returns the octets that VXLAN adds to a packet: 50 over IPv4 and 70 over IPv6. These are the outer IP,
 // UDP, VXLAN and inner Ethernet headers (RFC 7348 section 4.3).

@@ -44,6 +44,9 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 		FeatureLevel: version.FeatureLevel, Controllers: a.cfg.Workloads.Cgroup.Controllers(),
 		Containerd: a.describeContainerd(), OutboundOnly: a.cfg.OutboundOnly,
 	}
+	if a.cfg.LocalVTEP != a.cfg.VTEP {
+		d.LocalAddr = a.cfg.LocalVTEP
+	}
 	d.LeastForPorts, d.LeastForVIPs = a.cfg.Balancing.LeastConnections()
 	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9
 	var host unix.Sysinfo_t

@@ -174,6 +174,7 @@ func (m *Manager) firstCommands(b Bootstrap) []state.Command {
 	if m.cfg.MaxLevel >= swarmnet.MemoryLevel {
 		b.Cluster.BudgetFloor = swarmnet.DefaultMemoryBudget
 	}
+	b.Cluster.AvoidsNodeNetworks = m.cfg.MaxLevel >= swarmnet.LineLevel
 	cmds := []state.Command{state.CreateCluster{Cluster: b.Cluster}}
 	if m.cfg.MaxLevel > 1 {
 		cmds = append(cmds, state.RaiseLevel{Level: m.cfg.MaxLevel})

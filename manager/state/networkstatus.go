@@ -149,6 +149,21 @@ func (s *State) FreeSubnet(is6 bool, taken ...netip.Prefix) (netip.Prefix, bool)
 	var routes []netip.Prefix
 	for n := range s.Shared().Nodes() {
 		routes = append(routes, n.Description.Routes...)
+		if c.AvoidsNodeNetworks {
+			routes = append(routes, privateNetworks(n.Description)...)
+		}
 	}
 	return ipam.NextBeside(pools, is6, slices.AppendSeq(slices.Clip(taken), s.Shared().Subnets()), routes)
+}
+
+// privateNetworks returns the /16 around each private IPv4 address of a node. In a cloud, a node's routes show little
+// or nothing of its private network.
+func privateNetworks(d swarmnet.NodeDescription) (out []netip.Prefix) {
+	addrs := []netip.Addr{d.VTEP.Unmap(), d.GossipAddr.Addr().Unmap(), d.LocalAddr}
+	for _, a := range addrs {
+		if a.Is4() && a.IsPrivate() {
+			out = append(out, netip.PrefixFrom(a, 16).Masked())
+		}
+	}
+	return out
 }

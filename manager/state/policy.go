@@ -89,10 +89,16 @@ func policyEntries(v swarmnet.Service, out emit) {
 // policyRest returns the additional rest of a network's freed addresses. A node without a session still allows the
 // address of a task that has ended. No other task may get it before that node is down.
 func (s *State) policyRest(network string) time.Duration {
-	if s.hasPolicy(network) {
-		return s.cluster.v.Spec.DownAfter
+	if !s.hasPolicy(network) {
+		return 0
 	}
-	return 0
+	var grace time.Duration
+	if s.Level() >= swarmnet.LineLevel {
+		for n := range s.Shared().Nodes() {
+			grace = max(grace, n.Description.ConnectGrace())
+		}
+	}
+	return s.cluster.v.Spec.DownAfter + grace
 }
 
 // hasPolicy reports whether a service on a network has a policy.

@@ -92,6 +92,7 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 		Ca:         CAToProto(c.CA),
 		Epoch:      c.Epoch, FeatureLevel: c.FeatureLevel, SpecUpdated: c.SpecUpdated,
 		Recovery: recoveryTo(c.Recovery), BudgetFloor: c.BudgetFloor, LastBackup: timeTo(c.LastBackup),
+		AvoidsNodeNetworks: c.AvoidsNodeNetworks,
 	}
 }
 
@@ -119,7 +120,7 @@ func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
 		CA:         CAFromProto(m.GetCa()),
 		Epoch:      m.GetEpoch(), FeatureLevel: m.GetFeatureLevel(), SpecUpdated: m.GetSpecUpdated(),
 		Recovery: d.recovery(m.GetRecovery()), BudgetFloor: m.GetBudgetFloor(),
-		LastBackup: d.time("last_backup", m.GetLastBackup()),
+		LastBackup: d.time("last_backup", m.GetLastBackup()), AvoidsNodeNetworks: m.GetAvoidsNodeNetworks(),
 	}
 }
 

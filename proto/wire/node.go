@@ -55,6 +55,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Containerd: n.Containerd, LeastForPorts: n.LeastForPorts, LeastForVips: n.LeastForVIPs,
 		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey), Mac: macTo(n.MAC),
 		DaemonMemory: n.DaemonMemory, OutboundOnly: n.OutboundOnly, SeenFrom: addrTo(n.SeenFrom),
+		RoundTrip: durationTo(n.RoundTrip), LocalAddr: addrTo(n.LocalAddr),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -80,6 +81,8 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		WireGuard: m.GetWireguard(), WireGuardPubKey: octets(m.GetWireguardPubKey()),
 		MAC: d.mac("description.mac", m.GetMac()), DaemonMemory: m.GetDaemonMemory(),
 		OutboundOnly: m.GetOutboundOnly(), SeenFrom: d.addr("description.seen_from", m.GetSeenFrom()),
+		RoundTrip: d.duration("description.round_trip", m.GetRoundTrip()),
+		LocalAddr: d.addr("description.local_addr", m.GetLocalAddr()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

@@ -1612,7 +1612,11 @@ type NodeDescription struct {
 	// The node accepts no connections from other nodes. Its addresses are only valid on its own LAN.
 	OutboundOnly bool `protobuf:"varint,25,opt,name=outbound_only,json=outboundOnly,proto3" json:"outbound_only,omitempty"`
 	// Source address of the node's session, if a router has translated it to one that the node does not advertise.
-	SeenFrom      []byte `protobuf:"bytes,26,opt,name=seen_from,json=seenFrom,proto3" json:"seen_from,omitempty"`
+	SeenFrom []byte `protobuf:"bytes,26,opt,name=seen_from,json=seenFrom,proto3" json:"seen_from,omitempty"`
+	// Round trip to the manager when the node's session began. Absent: it is too short to affect timeouts.
+	RoundTrip *durationpb.Duration `protobuf:"bytes,40,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"`
+	// Address of the node's interface, if it advertises another one because of 1:1 NAT.
+	LocalAddr     []byte `protobuf:"bytes,41,opt,name=local_addr,json=localAddr,proto3" json:"local_addr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1825,6 +1829,20 @@ func (x *NodeDescription) GetOutboundOnly() bool {
 func (x *NodeDescription) GetSeenFrom() []byte {
 	if x != nil {
 		return x.SeenFrom
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetRoundTrip() *durationpb.Duration {
+	if x != nil {
+		return x.RoundTrip
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetLocalAddr() []byte {
+	if x != nil {
+		return x.LocalAddr
 	}
 	return nil
 }
@@ -7191,9 +7209,11 @@ type Cluster struct {
 	// Lower bound of the default memory budget, in bytes. It covers what the cluster needed at its upgrade.
 	BudgetFloor uint64 `protobuf:"varint,60,opt,name=budget_floor,json=budgetFloor,proto3" json:"budget_floor,omitempty"`
 	// Time at which the last backup was completed. Absent: none is recorded.
-	LastBackup    *timestamppb.Timestamp `protobuf:"bytes,61,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastBackup *timestamppb.Timestamp `protobuf:"bytes,61,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`
+	// Automatic subnets avoid the /16 around each private address of a node. It is set when a cluster is created.
+	AvoidsNodeNetworks bool `protobuf:"varint,62,opt,name=avoids_node_networks,json=avoidsNodeNetworks,proto3" json:"avoids_node_networks,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -7343,6 +7363,13 @@ func (x *Cluster) GetLastBackup() *timestamppb.Timestamp {
 		return x.LastBackup
 	}
 	return nil
+}
+
+func (x *Cluster) GetAvoidsNodeNetworks() bool {
+	if x != nil {
+		return x.AvoidsNodeNetworks
+	}
+	return false
 }
 
 // RecoveryState describes the last recovery of a cluster. After it, each node reports the addresses that it knows.
@@ -8862,7 +8889,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd0\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\b\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -8893,7 +8920,11 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03mac\x18\x17 \x01(\fB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\x03mac\x12-\n" +
 	"\rdaemon_memory\x18\x18 \x01(\x04B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\fdaemonMemory\x12)\n" +
 	"\routbound_only\x18\x19 \x01(\bB\x04\x90\xb5\x18\x05R\foutboundOnly\x12%\n" +
-	"\tseen_from\x18\x1a \x01(\fB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\bseenFrom\"\x95\x02\n" +
+	"\tseen_from\x18\x1a \x01(\fB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\bseenFrom\x12B\n" +
+	"\n" +
+	"round_trip\x18( \x01(\v2\x19.google.protobuf.DurationB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\troundTrip\x12'\n" +
+	"\n" +
+	"local_addr\x18) \x01(\fB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\tlocalAddr\"\x95\x02\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -9385,7 +9416,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"FormerRoot\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x14\n" +
-	"\x05cross\x18\x02 \x01(\fR\x05cross\"\xcb\x06\n" +
+	"\x05cross\x18\x02 \x01(\fR\x05cross\"\x87\a\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -9406,7 +9437,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\brecovery\x182 \x01(\v2\x1a.swarmnet.v1.RecoveryStateB\x04\x90\xb5\x18\x04R\brecovery\x12'\n" +
 	"\fbudget_floor\x18< \x01(\x04B\x04\x90\xb5\x18\x05R\vbudgetFloor\x12A\n" +
 	"\vlast_backup\x18= \x01(\v2\x1a.google.protobuf.TimestampB\x04\x90\xb5\x18\x06R\n" +
-	"lastBackup\"\xbf\x01\n" +
+	"lastBackup\x12:\n" +
+	"\x14avoids_node_networks\x18> \x01(\bB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x12avoidsNodeNetworks\"\xbf\x01\n" +
 	"\rRecoveryState\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12,\n" +
 	"\x03due\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x14\n" +
@@ -9806,196 +9838,197 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	61,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	2,   // 7: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	112, // 8: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	112, // 9: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
-	3,   // 10: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
-	24,  // 11: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
-	25,  // 12: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
-	26,  // 13: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
-	27,  // 14: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
-	0,   // 15: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
-	23,  // 16: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	31,  // 17: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	30,  // 18: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	99,  // 19: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
-	29,  // 20: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
-	8,   // 21: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	23,  // 22: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	23,  // 23: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	101, // 24: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	102, // 25: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	103, // 26: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	32,  // 27: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	23,  // 28: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	23,  // 29: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	104, // 30: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	24,  // 31: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	33,  // 32: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	34,  // 33: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	24,  // 34: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	23,  // 35: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	51,  // 36: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	36,  // 37: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	14,  // 38: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	13,  // 39: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	8,   // 40: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	9,   // 41: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	113, // 42: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	10,  // 43: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	11,  // 44: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	113, // 45: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	105, // 46: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
-	4,   // 47: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	59,  // 48: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	39,  // 49: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	5,   // 50: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	38,  // 51: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	40,  // 52: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	40,  // 53: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	113, // 54: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
-	6,   // 55: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
-	7,   // 56: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
-	12,  // 57: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	112, // 58: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	112, // 59: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	69,  // 60: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 61: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	41,  // 62: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	41,  // 63: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	42,  // 64: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	38,  // 65: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	43,  // 66: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	46,  // 67: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	45,  // 68: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
-	41,  // 69: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
-	47,  // 70: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	13,  // 71: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	69,  // 72: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
-	15,  // 73: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	113, // 74: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	113, // 75: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	113, // 76: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	113, // 77: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	113, // 78: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	113, // 79: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	50,  // 80: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	113, // 81: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	113, // 82: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
-	17,  // 83: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	55,  // 84: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	56,  // 85: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	57,  // 86: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	113, // 87: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	113, // 88: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	113, // 89: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	113, // 90: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 91: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	106, // 92: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	51,  // 93: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	52,  // 94: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	48,  // 95: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	53,  // 96: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	49,  // 97: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	113, // 98: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	63,  // 99: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	64,  // 100: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	107, // 101: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	65,  // 102: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	66,  // 103: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	54,  // 104: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	60,  // 105: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	58,  // 106: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	19,  // 107: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	113, // 108: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	62,  // 109: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	61,  // 110: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 111: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	68,  // 112: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	67,  // 113: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	108, // 114: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 115: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	112, // 116: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 117: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	69,  // 118: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 119: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	59,  // 120: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	39,  // 121: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	38,  // 122: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 123: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	70,  // 124: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	112, // 125: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	112, // 126: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	39,  // 127: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	109, // 128: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	72,  // 129: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	110, // 130: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	112, // 131: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 132: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	74,  // 133: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 134: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 135: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	75,  // 136: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	113, // 137: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	113, // 138: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	113, // 139: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	113, // 140: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	98,  // 141: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 142: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 143: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	112, // 144: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	112, // 145: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	81,  // 146: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 147: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	76,  // 148: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	77,  // 149: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	79,  // 150: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	112, // 151: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	78,  // 152: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	80,  // 153: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	83,  // 154: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	112, // 155: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	112, // 156: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	84,  // 157: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	79,  // 158: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	113, // 159: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	35,  // 160: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	98,  // 161: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 162: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	88,  // 163: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	111, // 164: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 165: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	87,  // 166: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	89,  // 167: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	90,  // 168: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	112, // 169: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	112, // 170: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	59,  // 171: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 172: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	39,  // 173: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	38,  // 174: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 175: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	91,  // 176: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	36,  // 177: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	38,  // 178: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 179: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	70,  // 180: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	112, // 181: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	112, // 182: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	94,  // 183: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	93,  // 184: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	112, // 185: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	112, // 186: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	95,  // 187: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	38,  // 188: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	97,  // 189: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	30,  // 190: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	113, // 191: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	192, // [192:192] is the sub-list for method output_type
-	192, // [192:192] is the sub-list for method input_type
-	192, // [192:192] is the sub-list for extension type_name
-	192, // [192:192] is the sub-list for extension extendee
-	0,   // [0:192] is the sub-list for field type_name
+	113, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	2,   // 8: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
+	112, // 9: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	112, // 10: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	3,   // 11: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
+	24,  // 12: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
+	25,  // 13: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
+	26,  // 14: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
+	27,  // 15: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
+	0,   // 16: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
+	23,  // 17: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
+	31,  // 18: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	30,  // 19: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	99,  // 20: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	29,  // 21: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
+	8,   // 22: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
+	23,  // 23: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	23,  // 24: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	101, // 25: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	102, // 26: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	103, // 27: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	32,  // 28: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	23,  // 29: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	23,  // 30: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	104, // 31: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	24,  // 32: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	33,  // 33: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	34,  // 34: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	24,  // 35: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	23,  // 36: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	51,  // 37: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	36,  // 38: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	14,  // 39: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	13,  // 40: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	8,   // 41: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	9,   // 42: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	113, // 43: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	10,  // 44: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	11,  // 45: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	113, // 46: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	105, // 47: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	4,   // 48: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
+	59,  // 49: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	39,  // 50: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	5,   // 51: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
+	38,  // 52: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	40,  // 53: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	40,  // 54: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	113, // 55: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	6,   // 56: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
+	7,   // 57: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
+	12,  // 58: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	112, // 59: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	112, // 60: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	69,  // 61: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 62: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	41,  // 63: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	41,  // 64: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	42,  // 65: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	38,  // 66: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	43,  // 67: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	46,  // 68: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	45,  // 69: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
+	41,  // 70: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
+	47,  // 71: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 72: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	69,  // 73: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
+	15,  // 74: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	113, // 75: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	113, // 76: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	113, // 77: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	113, // 78: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	113, // 79: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	113, // 80: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	50,  // 81: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
+	113, // 82: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	113, // 83: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	17,  // 84: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	55,  // 85: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	56,  // 86: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	57,  // 87: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	113, // 88: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	113, // 89: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	113, // 90: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	113, // 91: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 92: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	106, // 93: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	51,  // 94: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	52,  // 95: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	48,  // 96: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	53,  // 97: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	49,  // 98: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	113, // 99: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	63,  // 100: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	64,  // 101: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	107, // 102: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	65,  // 103: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	66,  // 104: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	54,  // 105: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	60,  // 106: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	58,  // 107: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	19,  // 108: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	113, // 109: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	62,  // 110: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	61,  // 111: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 112: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	68,  // 113: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	67,  // 114: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	108, // 115: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 116: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	112, // 117: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 118: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	69,  // 119: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 120: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	59,  // 121: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	39,  // 122: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	38,  // 123: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 124: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	70,  // 125: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	112, // 126: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	112, // 127: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	39,  // 128: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	109, // 129: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	72,  // 130: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	110, // 131: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	112, // 132: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 133: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	74,  // 134: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 135: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 136: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	75,  // 137: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	113, // 138: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	113, // 139: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	113, // 140: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	113, // 141: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	98,  // 142: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 143: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 144: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	112, // 145: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	112, // 146: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	81,  // 147: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 148: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	76,  // 149: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	77,  // 150: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	79,  // 151: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	112, // 152: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	78,  // 153: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	80,  // 154: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	83,  // 155: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	112, // 156: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	112, // 157: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	84,  // 158: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	79,  // 159: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	113, // 160: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	35,  // 161: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	98,  // 162: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 163: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	88,  // 164: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	111, // 165: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 166: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	87,  // 167: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	89,  // 168: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	90,  // 169: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	112, // 170: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	112, // 171: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	59,  // 172: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 173: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	39,  // 174: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	38,  // 175: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 176: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	91,  // 177: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	36,  // 178: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	38,  // 179: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 180: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	70,  // 181: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	112, // 182: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	112, // 183: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	94,  // 184: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	93,  // 185: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	112, // 186: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	112, // 187: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	95,  // 188: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	38,  // 189: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	97,  // 190: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	30,  // 191: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	113, // 192: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	193, // [193:193] is the sub-list for method output_type
+	193, // [193:193] is the sub-list for method input_type
+	193, // [193:193] is the sub-list for extension type_name
+	193, // [193:193] is the sub-list for extension extendee
+	0,   // [0:193] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
