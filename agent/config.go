@@ -45,6 +45,8 @@ type Config struct {
 	GossipAddr netip.AddrPort
 	// OutboundOnly is set if other nodes cannot connect to these addresses.
 	OutboundOnly bool
+	// RoundTrip returns the round trip to expect on the node's line. If it is nil, the line is a LAN.
+	RoundTrip func() time.Duration
 	// LocalVTEP and LocalGossip are the host's own addresses for the two. They differ only behind NAT.
 	LocalVTEP   netip.Addr
 	LocalGossip netip.AddrPort

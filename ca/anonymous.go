@@ -48,6 +48,10 @@ func (c limitedCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 	if err != nil || !anonymous(info) {
 		limited.Release()
 	}
+	if known, ok := info.(AuthInfo); ok {
+		known.conn = raw
+		info = known
+	}
 	return conn, info, err
 }
 

@@ -37,6 +37,8 @@ type Needs struct {
 	EncryptionPort uint16
 	// WhyNotOutboundOnly is the reason why the host must accept connections. It is empty if it need not.
 	WhyNotOutboundOnly string
+
+	managers *advertised // nil if the manager is too old to name them
 }
 
 // Precondition returns an error if this host cannot use a cluster's data path. It runs before the node is added.
@@ -105,10 +107,15 @@ func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.Private
 	}
 	defer conn.Close()
 	req.Preview = len(conditions) > 0
+	began := time.Now()
 	c, err := pb.NewCAClient(conn).Join(ctx, req)
 	if err == nil && len(c.GetCert()) == 0 { // an older manager knows no preview, and has added the node
 		needs := Needs{
-			uint16(c.GetDataPathPort()), swarmnet.VNI(c.GetIngressVni()), uint16(c.GetEncryptionPort()), "",
+			DataPathPort: uint16(c.GetDataPathPort()), Ingress: swarmnet.VNI(c.GetIngressVni()),
+			EncryptionPort: uint16(c.GetEncryptionPort()),
+		}
+		if len(c.GetManagers()) > 0 {
+			needs.managers = &advertised{c.GetManagers(), remote, t.Digest, time.Since(began)}
 		}
 		if !c.GetOutboundOnly() {
 			needs.WhyNotOutboundOnly = cmp.Or(c.GetWhyNotOutboundOnly(), "the manager is too old: upgrade the cluster")

@@ -40,7 +40,11 @@ type serverCreds struct {
 type AuthInfo struct {
 	credentials.TLSInfo
 	Peer Peer
+	conn net.Conn
 }
+
+// Conn returns the TCP connection, for its socket options. It is nil for other callers.
+func (a AuthInfo) Conn() net.Conn { return a.conn }
 
 func (c serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
@@ -59,7 +63,7 @@ func (c serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 	}
 	p := a.peer
 	p.From, _, _ = net.SplitHostPort(raw.RemoteAddr().String())
-	return a, AuthInfo{t, p}, nil
+	return a, AuthInfo{TLSInfo: t, Peer: p}, nil
 }
 
 func (c serverCreds) Clone() credentials.TransportCredentials {

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/client"
+	"github.com/swarmnet/swarmnet/internal/roundtrip"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -31,6 +34,7 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithDisableRetry(), grpc.WithStatsHandler(expiry),
 		grpc.WithChainUnaryInterceptor(slow.intercept), grpc.WithChainStreamInterceptor(slow.interceptStream),
 		grpc.WithChainUnaryInterceptor(a.relayCall), grpc.WithChainStreamInterceptor(a.relayStream),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: roundtrip.Gap}),
 	}})
 	var wrong *swarmnet.FieldError
 	if errors.As(err, &wrong) {

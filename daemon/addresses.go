@@ -57,7 +57,7 @@ func (c Config) readdress(rec record, only func() (netip.Addr, error)) (record, 
 	}
 	next, err := c.nextAddresses(rec.Addresses, was, func() (netip.Addr, bool) {
 		addr, err := only()
-		return addr, err == nil && (rec.OnlyAddr || was.Advertise != "")
+		return addr, err == nil && !rec.FollowsRoute && (rec.OnlyAddr || was.Advertise != "")
 	})
 	if err != nil {
 		return record{}, err

@@ -34,7 +34,7 @@ func (m *member) callBack(ctx context.Context, q *pb.CallBackQuestion) error {
 	if err != nil {
 		return err
 	}
-	conn, err := m.dial(ctx, q.GetManager())
+	conn, err := m.dialLasting(q.GetManager())
 	if err != nil {
 		return err
 	}

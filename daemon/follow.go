@@ -61,7 +61,7 @@ func (c Config) names(addr netip.Addr) bool {
 // followHost is follow with the host's current addresses.
 func (c Config) followHost(rec record) record {
 	host, _ := readHostAddrs() // without any, nothing changes
-	return c.follow(rec, host)
+	return c.follow(c.followRoute(rec, host, sourceFor), host)
 }
 
 // followAddresses replaces the running member whenever it needs other addresses, until ctx ends.
@@ -73,7 +73,8 @@ func (d *daemon) followAddresses(ctx context.Context) error {
 		}
 		if m := d.current(); m != nil {
 			addrs, _ := net.InterfaceAddrs() // much cheaper than readHostAddrs
-			if now := fmt.Sprint(addrs); now != seen || m.record().local() != m.local {
+			now := fmt.Sprint(addrs, m.record().routeSource(sourceFor))
+			if now != seen || m.record().local() != m.local {
 				seen = now
 				d.move(m)
 			}

@@ -92,6 +92,7 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 		return nil, err
 	}
 	rec := d.cfg.newRecord(addrs, []string{addrs.Advertise})
+	node.Description.LocalAddr = rec.local().VTEP // for the ingress network, like the routes
 	m := newMember(d, id, rec, &manager.Bootstrap{Cluster: cluster, Node: node})
 	if err := d.form(ctx, m); err != nil {
 		return nil, err
@@ -121,13 +122,15 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	if _, err := ca.ParseToken(req.GetToken()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	addrs, err := d.cfg.newAddresses(req.GetListenAddr(), req.GetAdvertiseAddr())
+	advertise, routed := d.cfg.joinAddr(req)
+	addrs, err := d.cfg.newAddresses(req.GetListenAddr(), advertise)
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	joined, err := ca.JoinIf(ctx, req.GetRemotes(), req.GetToken(), d.cfg.Hostname, availability(req.GetAvailability()),
 		func(needs ca.Needs) error { return checkOutbound(req, needs) },
-		func(needs ca.Needs) error { return d.checkPorts(addrs, needs, adviceForJoin) })
+		func(needs ca.Needs) error { return d.checkPorts(addrs, needs, adviceForJoin) },
+		func(needs ca.Needs) error { return needs.CheckManagers(ctx, d.contacts) })
 	if err != nil {
 		if _, ok := status.FromError(err); ok {
 			return nil, err
@@ -143,6 +146,7 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	}
 	rec := d.cfg.newRecord(addrs, managers)
 	rec.OutboundOnly = req.GetOutboundOnly()
+	rec.FollowsRoute = routed
 	m := newMember(d, joined.Identity, rec, nil)
 	if err := d.form(ctx, m); err != nil {
 		return nil, err

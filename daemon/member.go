@@ -15,13 +15,12 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/pulse"
+	"github.com/swarmnet/swarmnet/internal/roundtrip"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/internal/wake"
 	"github.com/swarmnet/swarmnet/manager"
@@ -37,6 +36,7 @@ type member struct {
 	id        *ca.Identity
 	log       *slog.Logger
 	local     localAddrs
+	line      *roundtrip.Meter
 	bootstrap *manager.Bootstrap // from `cluster init`, until the cluster is created; used only by runManager
 
 	agent   *agent.Agent
@@ -72,6 +72,7 @@ func newMember(d *daemon, id *ca.Identity, rec record, b *manager.Bootstrap) *me
 	return &member{
 		d: d, id: id, rec: rec, bootstrap: b, local: rec.local(),
 		log:          d.log.With("node", swarmnet.ShortID(id.NodeID())),
+		line:         &roundtrip.Meter{Floor: swarmnet.NodeDescription{OutboundOnly: rec.OutboundOnly}.ExpectedRoundTrip()},
 		wantRole:     id.Role(),
 		renewalsWake: make(chan struct{}, 1),
 		managerWake:  make(chan struct{}, 1),
@@ -103,6 +104,7 @@ func (m *member) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return a.Run(ctx) })
 	g.Go(func() error { return m.runManager(ctx) })
+	g.Go(func() error { return m.line.Run(ctx) })
 	g.Go(func() error { return m.renewals(ctx) })
 	g.Go(func() error { return m.awaitRemoval(ctx) })
 	g.Go(func() error { return m.findManagers(ctx, a) })
@@ -156,6 +158,7 @@ func (m *member) agentConfig() agent.Config {
 		Local:       m.d.local,
 
 		OutboundOnly:  rec.OutboundOnly,
+		RoundTrip:     m.line.RoundTrip,
 		RemoveVolumes: m.d.removeAnonymous,
 		WhyNoSession:  m.whyNoSession,
 	}
@@ -314,7 +317,7 @@ func (m *member) misnamed() bool {
 }
 
 func (m *member) renew(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second+2*handshakes*m.line.RoundTrip())
 	defer cancel()
 	var errs []error
 	if mgr := m.manager.Load(); mgr != nil {
@@ -363,16 +366,6 @@ func (m *member) connectedFirst(addrs []string) []string {
 func (m *member) renewed() {
 	m.log.Info("certificate renewed", "role", m.id.Role(), "expires", m.id.Expiry())
 	m.wakeManager()
-}
-
-// dial returns a connection to a manager that is authenticated as this node.
-func (m *member) dial(_ context.Context, addr string) (*grpc.ClientConn, error) {
-	wake.Up(m.dialed)
-	addr = m.record().Addresses.route(m.local, addr)
-	return grpc.NewClient("passthrough:///"+addr, append(m.id.DialOptions(), grpc.WithConnectParams(grpc.ConnectParams{
-		Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
-		MinConnectTimeout: 2 * time.Second,
-	}))...)
 }
 
 // leave stops the member and removes all of its objects and files from the host.

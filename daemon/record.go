@@ -24,6 +24,8 @@ type record struct {
 	Links    addressLinks `json:",omitzero"`
 	// OutboundOnly is chosen when the node joins.
 	OutboundOnly bool `json:",omitempty"`
+	// FollowsRoute is set if an outbound-only node has joined without an address.
+	FollowsRoute bool `json:",omitempty"`
 }
 
 func recordPath(dataDir string) string { return filepath.Join(dataDir, "node.json") }

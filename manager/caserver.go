@@ -60,6 +60,7 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 		if s.m.View().Encrypts() {
 			preview.EncryptionPort = uint32(cluster.Spec.Encryption.WithDefaults().Port)
 		}
+		preview.Managers = s.managerAddrs()
 		preview.WhyNotOutboundOnly = whyNotOutbound(s.m.View(), role)
 		preview.OutboundOnly = preview.WhyNotOutboundOnly == ""
 		return preview, nil
@@ -162,8 +163,13 @@ func (s *caServer) sign(c swarmnet.Cluster, csr []byte, subject ca.Subject, life
 
 func (s *caServer) answer(c swarmnet.Cluster, cert []byte, id swarmnet.NodeID, role swarmnet.Role) *pb.Certificate {
 	out := &pb.Certificate{Cert: cert, Root: c.CA.RootCert, NodeId: string(id), ClusterId: string(c.ID), Role: wire.RoleToProto(role)}
-	for _, p := range s.m.Raft().Members {
-		out.Managers = append(out.Managers, p.Addr)
-	}
+	out.Managers = s.managerAddrs()
 	return out
+}
+
+func (s *caServer) managerAddrs() (addrs []string) {
+	for _, p := range s.m.Raft().Members {
+		addrs = append(addrs, p.Addr)
+	}
+	return addrs
 }

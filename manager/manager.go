@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/roundtrip"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
@@ -237,7 +238,7 @@ const streamWorkers = 64
 // serve serves the APIs on the listener until ctx ends.
 func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	opts := append(slices.Concat(m.Guard().Options(), m.levelGuard(), m.cfg.Identity.ServerOptions()),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: roundtrip.Gap}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 500 * time.Millisecond, PermitWithoutStream: true}),
 		grpc.MaxRecvMsgSize(MaxMessage), grpc.NumStreamWorkers(streamWorkers))
 	s := grpc.NewServer(opts...)

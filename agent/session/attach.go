@@ -114,7 +114,7 @@ func (s *Session) ask(ctx context.Context, timeout time.Duration, call func(cont
 // askOne makes a call to the manager at addr, with a client of one of its services.
 func askOne[C any](ctx context.Context, s *Session, addr string, timeout time.Duration,
 	client func(grpc.ClientConnInterface) C, call func(context.Context, C) error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout+s.connectGrace())
 	defer cancel()
 	conn, err := s.cfg.Dial(ctx, addr)
 	if err != nil {

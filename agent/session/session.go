@@ -28,6 +28,8 @@ import (
 type Config struct {
 	// Dial connects to a manager's API. Its connections should detect a dead peer within seconds.
 	Dial func(ctx context.Context, addr string) (*grpc.ClientConn, error)
+	// RoundTrip returns the round trip to expect on those connections. If it is nil, they stay in a LAN.
+	RoundTrip func() time.Duration
 	// Managers are the addresses for the first connection. Later ones are in the assignment sets.
 	Managers []string
 	// Describe returns the node's description. It is called whenever a stream is opened.

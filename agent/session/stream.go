@@ -18,7 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// welcomeTimeout limits the time from the start of a connection to the manager's Welcome.
+// welcomeTimeout limits the time from the start of a connection to the manager's Welcome, on a LAN.
 const welcomeTimeout = 3 * time.Second
 
 // errRenewed ends a stream because the node's description has changed. The next stream begins with the new one.
@@ -34,7 +34,8 @@ type client = pb.Dispatcher_SessionClient
 func (s *Session) stream(ctx context.Context, addr string, save chan<- struct{}) (welcomed bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	late := lag.AfterFunc(welcomeTimeout, func() { cancel(fmt.Errorf("no answer within %s", welcomeTimeout)) })
+	timeout := welcomeTimeout + s.connectGrace()
+	late := lag.AfterFunc(timeout, func() { cancel(fmt.Errorf("no answer within %s", timeout)) })
 	defer late.Stop()
 	conn, err := s.cfg.Dial(ctx, addr)
 	if err != nil {
@@ -85,6 +86,14 @@ func (s *Session) stream(ctx context.Context, addr string, save chan<- struct{})
 	g.Go(func() error { return s.receiveAll(st, save, ask) })
 	err = g.Wait()
 	return !errors.Is(err, errFormer), err
+}
+
+// connectGrace returns the time that a new connection and its first calls need beyond that on a LAN.
+func (s *Session) connectGrace() time.Duration {
+	if s.cfg.RoundTrip == nil {
+		return 0
+	}
+	return swarmnet.NodeDescription{RoundTrip: s.cfg.RoundTrip()}.ConnectGrace()
 }
 
 // because returns the cause for which we ended the stream, if there is one, instead of "context canceled".

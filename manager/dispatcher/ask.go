@@ -40,7 +40,8 @@ func (s *Server) Ask(ctx context.Context, req *pb.AskRequest) (*pb.Answer, error
 
 // ask sends a question to an agent. It returns when the agent answers or its session ends.
 func (s *Server) ask(ctx context.Context, node swarmnet.NodeID, q *pb.Question) (*pb.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	n, _ := s.cfg.Backend.View().Node(node)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout+n.Description.ConnectGrace()) // it may have to call back
 	defer cancel()
 	s.mu.Lock()
 	ss := s.sessions[node]

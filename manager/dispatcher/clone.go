@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/roundtrip"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -39,7 +40,8 @@ func (s *Server) refuseClone(ctx context.Context, node swarmnet.NodeID, desc swa
 	}
 	s.mu.Unlock()
 	other := n.Description.VTEP.String()
-	if holder != nil && holder.heardAfter(first.at.Add(missedHeartbeats*s.period())) &&
+	underway := missedHeartbeats*s.period() + roundtrip.Grace(n.Description.ExpectedRoundTrip())
+	if holder != nil && holder.heardAfter(first.at.Add(underway)) &&
 		s.cfg.Backend.Linearize(ctx) == nil {
 		if now, ok := s.cfg.Backend.View().Node(node); ok && now.Epoch == n.Epoch && now.Status.State == swarmnet.NodeReady {
 			s.mu.Lock()

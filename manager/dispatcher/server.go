@@ -100,8 +100,10 @@ func (s *Server) Session(stream pb.Dispatcher_SessionServer) error {
 		return status.Errorf(codes.InvalidArgument, "the node's description is malformed: %v", err)
 	}
 	desc.SeenFrom = translatedSource(ctx, desc)
+	line := newLine(ctx, &desc)
 	node := rpcauth.Peer(stream.Context()).Node
 	ss := &session{server: s, node: node, stream: stream, in: in, cancel: cancel, done: make(chan struct{}), questions: make(chan *asked)}
+	ss.line = line
 	if err := s.refuseClone(ctx, node, desc); err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ type session struct {
 	node   swarmnet.NodeID
 	stream pb.Dispatcher_SessionServer
 	in     *inbox
+	line   line
 	cancel context.CancelCauseFunc
 	done   chan struct{}
 
@@ -101,15 +102,19 @@ func (ss *session) run(ctx context.Context) error {
 // missedHeartbeats is the number of heartbeat periods without a message after which an agent counts as unreachable.
 const missedHeartbeats = 3
 
+// patience returns the time within which the agent's next message must arrive.
+func (ss *session) patience() time.Duration { return missedHeartbeats*ss.period() + ss.line.follow() }
+
 func (ss *session) serve(ctx context.Context) error {
+	ss.line.follow()
 	_, round := ss.server.rounds.current()
 	if err := ss.send(ctx, ss.complete); err != nil {
 		return err
 	}
-	deadline := lag.NewTimer(missedHeartbeats * ss.period())
+	deadline := lag.NewTimer(ss.patience())
 	defer deadline.Stop()
 	heard := func(m *pb.AgentMessage) error {
-		defer func() { deadline.Reset(missedHeartbeats * ss.period()) }()
+		defer func() { deadline.Reset(ss.patience()) }()
 		return ss.receive(ctx, m)
 	}
 	for {

@@ -37,7 +37,7 @@ func (p *planner) nodes() {
 			if n.Status.Stopping == swarmnet.StopsNothing {
 				silent = append(silent, n)
 			}
-			if p.absentFor(*n, p.clusterSpec.DownAfter) && p.reached(n.Status.Awaited) {
+			if p.absentFor(*n, p.clusterSpec.DownAfter+p.connectGrace(n)) && p.reached(n.Status.Awaited) {
 				away = append(away, n)
 			}
 		case swarmnet.NodeReady:
@@ -67,6 +67,14 @@ func (p *planner) await(nodes []*swarmnet.Node) (changed bool) {
 		}
 	}
 	return changed
+}
+
+// connectGrace returns the additional time that a node on a slow line has for a new session.
+func (p *planner) connectGrace(n *swarmnet.Node) time.Duration {
+	if p.d.View().Level() < swarmnet.LineLevel { // see State.policyRest
+		return 0
+	}
+	return n.Description.ConnectGrace()
 }
 
 // managerGone reports whether the manager with a node's session is down, or would be if it were not awaited.

@@ -1,0 +1,87 @@
+package daemon
+
+import (
+	"net"
+	"net/netip"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// Only its neighbours use the address of an outbound-only node. So nobody has to choose it: it is the source of the
+// route to the managers.
+
+// preferPublic is IPV6_PREFER_SRC_PUBLIC (RFC 5014). A temporary address would change every day.
+const preferPublic = 2
+
+// sourceFor returns the source address of the route to the first manager that has one, or the zero Addr. Connecting a
+// UDP socket sends no packet.
+func sourceFor(managers []string) netip.Addr {
+	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_ADDR_PREFERENCES, preferPublic) // fails for IPv4
+		})
+	}}
+	for _, manager := range managers {
+		conn, err := dialer.Dial("udp", manager)
+		if err != nil {
+			continue
+		}
+		source := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+		conn.Close()
+		if source.IsGlobalUnicast() {
+			return source
+		}
+	}
+	return netip.Addr{}
+}
+
+// joinAddr returns the address that a joining node advertises, or "". routed is set if the route has chosen it.
+func (c Config) joinAddr(req *pb.JoinClusterRequest) (addr string, routed bool) {
+	if !req.GetOutboundOnly() || req.GetAdvertiseAddr() != "" || c.AdvertiseAddr != "" {
+		return req.GetAdvertiseAddr(), false
+	}
+	for _, listen := range []string{req.GetListenAddr(), c.ListenAddr} {
+		if on, _, err := splitHostPort(listen, defaultPort); err == nil && on.IsValid() && !on.IsUnspecified() {
+			return "", false
+		}
+	}
+	if source := sourceFor(req.GetRemotes()); source.IsValid() {
+		return source.String(), true
+	}
+	return "", false
+}
+
+// routeSource returns the source of an outbound-only node's route to its managers, or the zero Addr.
+func (r record) routeSource(source func([]string) netip.Addr) netip.Addr {
+	if !r.OutboundOnly {
+		return netip.Addr{}
+	}
+	return source(r.Managers)
+}
+
+// followRoute returns the record of an outbound-only node with the source of its route. An address that was given at
+// the join stays while the host has it. One in the daemon's configuration always stays.
+func (c Config) followRoute(rec record, host hostAddrs, source func([]string) netip.Addr) record {
+	was, err := netip.ParseAddrPort(rec.Addresses.Advertise)
+	now := rec.routeSource(source)
+	if err != nil || !now.IsValid() || c.AdvertiseAddr != "" || c.names(was.Addr()) {
+		return rec
+	}
+	held := len(host.where(func(a hostAddr) bool { return a.addr == was.Addr() })) > 0
+	translated := rec.Links.Advertise == "" // no interface has ever had it
+	if !rec.FollowsRoute && (held || translated) {
+		return rec
+	}
+	next := rec.Addresses
+	next.Advertise = netip.AddrPortFrom(now, was.Port()).String()
+	if next.VTEP == was.Addr() {
+		next.VTEP = now
+	}
+	if on, port, err := splitHostPort(next.Listen, defaultPort); err == nil && on == was.Addr() {
+		next.Listen = listenOn(now, port)
+	}
+	return rec.with(next)
+}

@@ -1,0 +1,43 @@
+package dispatcher
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/roundtrip"
+)
+
+// line is the connection of a session.
+type line struct {
+	conn     net.Conn      // nil if it is not TCP
+	expected time.Duration // by the node's description
+	limited  time.Duration // the connection's limit of silence
+}
+
+// newLine returns the line of a call, and enters its round trip into the node's description.
+func newLine(ctx context.Context, d *swarmnet.NodeDescription) line {
+	var l line
+	if p, ok := peer.FromContext(ctx); ok {
+		info, _ := p.AuthInfo.(ca.AuthInfo)
+		l.conn = info.Conn()
+	}
+	d.RoundTrip = roundtrip.Least(l.conn)
+	l.expected = d.ExpectedRoundTrip()
+	return l
+}
+
+// follow returns the grace for the next message of the node. It also adapts the connection's limit of silence, so that
+// a large message to a vanished node cannot block its session.
+func (l *line) follow() time.Duration {
+	roundTrip := max(l.expected, roundtrip.Current(l.conn))
+	if limit := roundtrip.Silence(roundTrip); limit != l.limited {
+		roundtrip.LimitSilence(l.conn, limit)
+		l.limited = limit
+	}
+	return roundtrip.Grace(roundTrip)
+}
